@@ -163,10 +163,7 @@ func TestBootstrapThreeHosts(t *testing.T) {
 	}
 
 	// No upgrade while an engine is missing.
-	next := filepath.Join(o.dir, "orch-next")
-	if err := os.WriteFile(next, append([]byte(read(t, o.orch)), "\nnext"...), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	next := nextVersion(t, o.orch, o.dir, "next")
 	arch := runtime.GOARCH
 	if err := set.Hosts[2].Cut(); err != nil {
 		t.Fatal(err)

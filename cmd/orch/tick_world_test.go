@@ -46,9 +46,7 @@ func (w *world) tick() {
 		if built := filepath.Join(cache, "orch", "demo", "bin"); runtime == "process" {
 			must(w.T, os.MkdirAll(w.programs(), 0o755))
 			for _, name := range []string{"influxd", "telegraf", "dashboard"} {
-				content, err := os.ReadFile(filepath.Join(built, name))
-				must(w.T, err)
-				must(w.T, os.WriteFile(filepath.Join(w.programs(), name), content, 0o755))
+				copyProgram(w.T, filepath.Join(built, name), filepath.Join(w.programs(), name))
 			}
 		}
 		ports := []string{"--set", "influxdb_port=9086", "--set", "dashboard_port=9088"}

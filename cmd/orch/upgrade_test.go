@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -24,13 +25,6 @@ func TestUpgradeTakesOver(t *testing.T) {
 	}
 	inventory := o.file("hosts.txt", host.Addr+"\n")
 	o.run(0, "bootstrap", "-F", o.ssh, inventory)
-	next := func(name string) (path string) {
-		path = filepath.Join(o.dir, name)
-		if err := os.WriteFile(path, append([]byte(read(t, o.orch)), "\n"+name...), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
 	upgrade := func(binary string) {
 		t.Helper()
 		says(t, o.run(0, "upgrade", "-F", o.ssh, "--binary-"+runtime.GOARCH, binary, inventory), "1 hosts changed")
@@ -49,9 +43,9 @@ func TestUpgradeTakesOver(t *testing.T) {
 	on(`/usr/local/bin/orch-supervise stop
 		setsid /usr/local/bin/orch agent --dir /var/lib/orch </dev/null >/dev/null 2>&1 &
 		until /usr/local/bin/orch host status --dir /var/lib/orch; do :; done`)
-	upgrade(next("upgrade1"))
+	upgrade(nextVersion(t, o.orch, o.dir, "upgrade1"))
 
-	second := next("upgrade2")
+	second := nextVersion(t, o.orch, o.dir, "upgrade2")
 	f, err := os.Open(second)
 	if err != nil {
 		t.Fatal(err)
@@ -64,4 +58,13 @@ func TestUpgradeTakesOver(t *testing.T) {
 	}
 	upgrade(second)
 	o.run(0, "bootstrap", "-F", o.ssh, "--reset", "--yes", inventory)
+}
+
+// nextVersion returns the path of a copy of a program that differs from it: it ends with its name.
+func nextVersion(t *testing.T, program, dir, name string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	copyProgram(t, program, path)
+	must(t, exec.CommandContext(t.Context(), "sh", "-c", `printf '\n%s' "$0" >>"$1"`, name, path).Run())
+	return path
 }

@@ -72,14 +72,17 @@ func newHosts(t *testing.T, o hosts.Options) *world {
 	if err := w.Load(t.Context(), worldImage); err != nil {
 		t.Fatal(err)
 	}
-	content, err := os.ReadFile(filepath.Join(bin, "orch"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(w.program(), content, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	copyProgram(t, filepath.Join(bin, "orch"), w.program())
 	return w
+}
+
+// copyProgram copies an executable in another process. In this one, the race detector would stop the clients of all
+// tests for seconds to check so large a buffer, and a concurrent fork would keep the copy open for writing (ETXTBSY).
+func copyProgram(t *testing.T, from, to string) {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), "install", "-m", "755", from, to).CombinedOutput(); err != nil {
+		t.Fatalf("cannot copy %s: %v\n%s", from, err, out)
+	}
 }
 
 // on returns the world for a subtest.
