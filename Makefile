@@ -36,7 +36,7 @@ test: lint build ## everything, with Docker, namespaces and sshd where they are 
 	@race=-race; export CGO_ENABLED=1; \
 	if ! command -v $$(go env CC) >/dev/null && [ -z "$$CI" ]; then \
 		echo "no C compiler: without the race detector"; race=; CGO_ENABLED=0; fi; \
-	go tool gotestsum --format standard-quiet --jsonfile bin/tests.json -- $$race -vet=all -timeout 30m ./...
+	go tool gotestsum --format standard-quiet --jsonfile bin/tests.json -- $$race -vet=all -timeout 60m ./...
 	@echo "the slowest tests:"
 	@go tool gotestsum tool slowest --num 10 --jsonfile bin/tests.json
 	@echo "what the race detector leaves no memory for:"

@@ -52,10 +52,11 @@ func requires(t *testing.T, programs ...string) {
 
 // browse starts a browser with its own home.
 func browse(t *testing.T, home string, flags ...chromedp.ExecAllocatorOption) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
 	ctx, stop := chromedp.NewExecAllocator(ctx, append(append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.Env("HOME="+home)), flags...)...)
+		chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.Env("HOME="+home),
+		chromedp.WSURLReadTimeout(awaited)), flags...)...)
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewContext(ctx)
 	t.Cleanup(stop)

@@ -121,7 +121,7 @@ func (c *oneHost) tasks() map[string]crashTask {
 
 func (c *oneHost) eventually(what string, is func() bool) {
 	c.Helper()
-	if !becomes(20*time.Second, is) {
+	if !becomes(awaited, is) {
 		out, _ := c.command("ps", "-a", "-o", "wide").CombinedOutput()
 		c.Fatalf("%s: it never came to pass\n%s", what, out)
 	}

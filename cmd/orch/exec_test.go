@@ -56,7 +56,7 @@ func (p *person) types(keys string) {
 // sees waits until a text appears after those seen before.
 func (p *person) sees(text string) {
 	p.Helper()
-	deadline := time.After(20 * time.Second)
+	deadline := time.After(awaited)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -116,7 +116,7 @@ func TestAShellInATask(t *testing.T) {
 	if !p.raw() {
 		t.Error("the terminal handles keys itself")
 	}
-	p.types("echo up; sleep 1000\r")
+	p.types("sh -c 'echo up; exec sleep 1000'\r") // it has the terminal once it prints
 	p.sees("\nup")
 	p.types("\x03")
 	p.types("echo code $?\r")

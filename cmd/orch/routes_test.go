@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"orch/engine/acme/testca"
@@ -18,12 +19,24 @@ import (
 // freePort returns a port of this host that nobody listens on.
 func freePort(t *testing.T) int {
 	t.Helper()
-	l, err := net.Listen("tcp", ":0")
-	if err != nil {
-		t.Fatal(err)
+	port, err := nextPort()
+	must(t, err)
+	return port
+}
+
+var portsGiven atomic.Int32
+
+// nextPort returns a port that nobody listens on and no other test has got. It is below those that the kernel gives to
+// any connection, so it stays free.
+func nextPort() (port int, err error) {
+	for range 100 {
+		var l net.Listener
+		port = 12000 + (os.Getpid()*200+int(portsGiven.Add(1)))%7000
+		if l, err = net.Listen("tcp", fmt.Sprint(":", port)); err == nil {
+			return port, l.Close()
+		}
 	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
+	return 0, err
 }
 
 // A host name that a playbook declares is served by HTTPS, with a certificate from a CA that has validated the name at

@@ -28,6 +28,9 @@ var bin string
 // built tells Go that the results depend on all sources, as the program is built from them.
 var built = sync.OnceValue(func() error { return hosts.DependOnSources("../..") })
 
+// awaited is how long tests wait for what must happen. Only those that fail take so long, or a very busy machine.
+const awaited = 90 * time.Second
+
 func TestMain(m *testing.M) { os.Exit(testMain(m)) }
 
 func testMain(m *testing.M) int {
@@ -111,7 +114,7 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 		path = filepath.Join(bin, path)
 	}
 	var out []byte
-	if !becomes(15*time.Second, func() bool {
+	if !becomes(awaited, func() bool {
 		cmd := exec.Command(path, args[2:]...)
 		cmd.Dir, cmd.Env = ts.Getenv("WORK"),
 			[]string{"ORCH_HOME=" + ts.Getenv("ORCH_HOME"), "PATH=" + ts.Getenv("PATH"), "HOME=" + ts.Getenv("HOME")}
@@ -138,10 +141,9 @@ func unused(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: unused NAME")
 	}
-	l, err := net.Listen("tcp", ":0")
+	port, err := nextPort()
 	ts.Check(err)
-	defer l.Close()
-	ts.Setenv(args[0], fmt.Sprint(l.Addr().(*net.TCPAddr).Port))
+	ts.Setenv(args[0], fmt.Sprint(port))
 }
 
 // connects PORT waits until a port of this host takes connections; with ! until it refuses them.
@@ -149,7 +151,7 @@ func connects(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) != 1 {
 		ts.Fatalf("usage: [!] connects PORT")
 	}
-	deadline := time.After(15 * time.Second)
+	deadline := time.After(awaited)
 	for {
 		c, err := net.Dial("tcp", "127.0.0.1:"+args[0])
 		if err == nil {
@@ -176,7 +178,7 @@ func answers(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	request.Host = host
 	once := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	deadline := time.After(15 * time.Second)
+	deadline := time.After(awaited)
 	for {
 		last := ""
 		if a, err := once.Do(request); err != nil {

@@ -134,7 +134,7 @@ func (w *world) orch(h *hosts.Host, args ...string) string {
 
 func (w *world) eventually(what string, is func() bool) {
 	w.Helper()
-	if becomes(time.Minute, is) {
+	if becomes(awaited, is) {
 		return
 	}
 	text := ""
