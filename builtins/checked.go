@@ -133,6 +133,20 @@ func checkAddress(s string) error {
 	return hinted{fmt.Sprintf(` has %q: write an IP address, or %q for the node itself`, s, hostGateway), ""}
 }
 
+func checkResolver(s string) error {
+	if _, err := netip.ParseAddr(s); err != nil {
+		return hinted{fmt.Sprintf(" %q: write an IP address, without a port", s), ""}
+	}
+	return nil
+}
+
+func checkDomain(s string) error {
+	if s == "." || alias.MatchString(strings.ToLower(strings.TrimSuffix(s, "."))) {
+		return nil
+	}
+	return hinted{fmt.Sprintf(` %q: write a domain, such as "corp.example.com"`, s), ""}
+}
+
 var user = regexp.MustCompile(`^[^\s:]+(:[^\s:]+)?$`)
 
 func checkUser(s string) error {

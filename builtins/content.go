@@ -142,82 +142,20 @@ func (c *call) plain(name string, v starlark.Value) any {
 	return nil
 }
 
-const (
-	secretOutside   = "use from_env, from_file or from_command, or `orch secret create` and external = True"
-	secretElsewhere = "a playbook must not contain a secret's value; " + secretOutside
-)
+var onChangeParam = Param{
+	Name: "on_change", Kind: choice("restart", api.OnChangeFile, "SIGHUP", "SIGUSR1", "SIGUSR2"), Default: `"restart"`,
+	Doc: "How services get a new content. restart: their tasks are replaced. file: the file changes in running " +
+		"tasks. A signal: it follows that change. Tasks reload in batches, by the parallelism and monitor of their " +
+		"update; if one fails, all get the old content back. Tasks with a secret's .value are always replaced.",
+}
 
-var secretFunc = &Func{
-	Name: "secret",
-	Doc: "A secret, which tasks get as a file in memory, or in their environment.\n" +
-		"Attributes: .name, .path (of its file, for services that list it in secrets), .value and .url_value.\n" +
-		"env and configs may contain .value, which is filled in when a task gets its node; " +
-		"env = {\"PASSWORD\": password} is short for it. .url_value is the same, percent-encoded for a URL. " +
-		"Newlines at the end of the value are left out.\n" +
-		"The value never appears in a plan, a log or the playbook. But `docker inspect` shows the environment of " +
-		"containers, and programs may log it: prefer the file if the program can read one.",
-	Returns: "secret",
-	Params: []Param{
-		{Name: "name", Kind: textKind, Position: true,
-			Doc: "Name in the stack; of an external secret, its name in the cluster."},
-		{Name: "generate", Kind: intKind(8, 1024), Default: "None",
-			Doc: "Generate a random value of this many letters and digits, once: changing the number keeps the " +
-				"value, `orch secret rotate` creates a new one."},
-		{Name: "external", Kind: boolKind, Default: "False",
-			Doc: "It was created beforehand with `orch secret create`."},
-		{Name: "from_env", Kind: textKind, Default: "None",
-			Doc: "`orch run` takes the value from this environment variable. A new value is rolled out like any " +
-				"other change. If the variable isn't set, the secret keeps its value."},
-		{Name: "from_file", Kind: textKind, Default: "None",
-			Doc: "`orch run` reads the value from this file, whose path starts at the playbook's folder. The " +
-				"file isn't part of the bundle."},
-		{Name: "from_command", Kind: list(textKind), Default: "[]",
-			Doc: "`orch run` runs this program in the playbook's folder and takes its output: " +
-				`["sops", "-d", "--extract", '["db"]', "secrets.yaml"].`},
-		{Name: "path", Kind: targetKind, Default: "None", Doc: "Path in the task; None means /run/secrets/NAME."},
-		{Name: "mode", Kind: intKind(0, 0o777), Default: "0o400", Doc: "Permissions of the file."},
-	},
-	Elsewhere: map[string]string{
-		"value":       secretElsewhere,
-		"content":     secretElsewhere,
-		"environment": "use from_env",
-		"file":        "use from_file",
-	},
-	Example: `password = secret("db-password", generate = 32)
-web = service("web", image = "app:2", env = {"DATABASE_URL": "postgres://app:%s@db/app" % password.url_value})`,
-	build: func(c *call) (starlark.Value, error) {
-		s := &api.SecretSpec{
-			Name: c.objectName(), Generate: int32(c.int("generate")), External: c.bool("external"), Origin: c.origin(),
-		}
-		ways := 0
-		for _, p := range []string{"generate", "from_env", "from_file"} {
-			if c.has(p) && c.values[c.indexOf(p)] != nil {
-				ways++
-			}
-		}
-		for _, given := range []bool{s.External, len(c.strings("from_command")) > 0} {
-			if given {
-				ways++
-			}
-		}
-		if !c.bad && ways != 1 {
-			c.errorf("", "where does the value come from? Use one of generate, external, from_env, from_file "+
-				"and from_command")
-		}
-		if source := (&api.SecretSource{
-			Env: c.str("from_env"), File: c.str("from_file"), Command: c.strings("from_command"),
-		}); source.Env+source.File != "" || len(source.Command) > 0 {
-			s.Source = source
-		}
-		if s.Source != nil && strings.HasPrefix(c.at.Filename(), "@") {
-			c.errorf("", "a package can't read your environment or files, nor run commands: declare it in the playbook")
-		}
-		ref := &api.FileRef{Name: s.Name, Path: c.filePath("/run/secrets/" + s.Name), Mode: uint32(c.int("mode"))}
-		attrs := fileAttrs(ref)
-		attrs["value"] = starlark.String(api.SecretPlaceholder(s.Name, false))
-		attrs["url_value"] = starlark.String(api.SecretPlaceholder(s.Name, true))
-		return c.made("secret", s.Name, &content{spec: s, ref: ref}, attrs), nil
-	},
+// fileRef returns the file in which tasks find a secret or a config.
+func (c *call) fileRef(name, path string) *api.FileRef {
+	ref := &api.FileRef{Name: name, Path: path, Mode: uint32(c.int("mode"))}
+	if how := c.str("on_change"); how != "restart" {
+		ref.OnChange = how
+	}
+	return ref
 }
 
 // content is the spec of a secret or config, and the file that tasks find it in. That of a folder has no spec.
@@ -255,6 +193,7 @@ var configFunc = &Func{
 		{Name: "path", Kind: targetKind, Default: "None",
 			Doc: "Path in the task, of the file or the folder; None means /NAME."},
 		{Name: "mode", Kind: intKind(0, 0o777), Default: "0o444", Doc: "Permissions of each file."},
+		onChangeParam,
 	},
 	Example: `config(
     "app.conf",
@@ -314,7 +253,9 @@ func (c *call) config(name, file, text string) *content {
 	}
 	sum := sha256.Sum256([]byte(text))
 	s := &api.ConfigSpec{Name: name, Content: []byte(text), Digest: hex.EncodeToString(sum[:]), Origin: c.origin()}
-	return &content{spec: s, ref: &api.FileRef{Name: name, Path: file, Mode: uint32(c.int("mode")), Digest: s.Digest}}
+	ref := c.fileRef(name, file)
+	ref.Digest = s.Digest
+	return &content{spec: s, ref: ref}
 }
 
 // configFolder returns a config for each file of a folder, as one value.

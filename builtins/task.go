@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 )
 
@@ -20,6 +22,7 @@ func (c *call) task() *api.TaskSpec {
 		CapAdd: c.strings("cap_add"), CapDrop: c.strings("cap_drop"), SecurityOpt: c.strings("security_opt"),
 		Devices: c.strings("devices"), Gpus: c.str("gpus"), ShmSize: get[int64](c, "shm_size"),
 		ExtraHosts: c.dict("extra_hosts"), GroupAdd: c.strings("group_add"), Pid: c.str("pid"), Ipc: c.str("ipc"),
+		Dns: c.strings("dns"), DnsSearch: c.strings("dns_search"), Stdin: c.bool("stdin"),
 		Sysctls: c.dict("sysctls"), Ulimits: c.dict("ulimits"), Log: get[*api.LogPolicy](c, "log"),
 	}
 	if t.Runtime == "" {
@@ -61,6 +64,7 @@ func (c *call) task() *api.TaskSpec {
 		if !slices.ContainsFunc(t.Secrets, func(r *api.FileRef) bool { return r.Name == name }) {
 			t.Secrets = append(t.Secrets, &api.FileRef{Name: name, ValueOnly: true})
 		}
+		withoutReloads(t.Secrets, func(r *api.FileRef) bool { return r.Name == name })
 	}
 	for _, arg := range append(t.Command, t.Entrypoint...) {
 		if len(api.Urls(arg)) > 0 {
@@ -69,6 +73,16 @@ func (c *call) task() *api.TaskSpec {
 		}
 	}
 	return t
+}
+
+// withoutReloads makes a change of some files replace the tasks that have them. Other services may share the FileRefs.
+func withoutReloads(files []*api.FileRef, which func(*api.FileRef) bool) {
+	for i, f := range files {
+		if f.OnChange != "" && which(f) {
+			files[i] = proto.CloneOf(f)
+			files[i].OnChange = ""
+		}
+	}
 }
 
 // stopSignal returns the signal of a playbook, or "", as specifications have it. Theirs was SIGTERM by default before
@@ -116,11 +130,15 @@ func asValues(x any) []*Value {
 var dockerOnly = []string{
 	"hostname", "init", "cap_add", "cap_drop", "devices", "gpus", "privileged", "sysctls", "ulimits",
 	"security_opt", "shm_size", "read_only", "tty", "log", "extra_hosts", "group_add", "pid", "ipc",
+	"dns", "dns_search",
 }
 
 // runtimeRules checks the task against the rules of its runtime, and completes it.
 func (c *call) runtimeRules(s *api.ServiceSpec) {
 	t := s.Task
+	for _, files := range [][]*api.FileRef{t.Secrets, t.Configs} {
+		withoutReloads(files, func(*api.FileRef) bool { return s.Mode == api.ModeJob })
+	}
 	if t.Runtime == api.RuntimeDocker {
 		if t.Image == "" && !c.bad {
 			c.errorf("", "runtime \"docker\" needs an image")

@@ -74,7 +74,8 @@ func Main(run func(args []string, up func()) error) {
 		os.Exit(0) // so that init adopts the process that stays
 	}
 	syscall.CloseOnExec(reportFD)
-	signal.Ignore(syscall.SIGHUP, syscall.SIGINT, syscall.SIGPIPE)
+	// Caught and dropped: children would inherit signal.Ignore, and shells can't trap what they inherit as ignored.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGINT, syscall.SIGPIPE)
 	err := run(os.Args[2:len(os.Args)-1], func() {
 		fmt.Fprint(report, up)
 		report.Close()

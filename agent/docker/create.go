@@ -48,7 +48,7 @@ func (r *Runtime) build(
 	q := &request{name: containerName(r.cfg.Cluster, t.ID)}
 	q.config = &container.Config{
 		Image: s.Image, Entrypoint: s.Entrypoint, Cmd: s.Command, User: s.User,
-		WorkingDir: s.Workdir, Hostname: s.Hostname, Tty: s.Tty,
+		WorkingDir: s.Workdir, Hostname: s.Hostname, Tty: s.Tty, OpenStdin: s.Stdin,
 		Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}, // agent/health asks
 		Labels:      map[string]string{},
 	}
@@ -73,6 +73,7 @@ func (r *Runtime) build(
 		Init:          &init, CapAdd: s.CapAdd, CapDrop: s.CapDrop, Privileged: s.Privileged,
 		GroupAdd: s.GroupAdd, PidMode: container.PidMode(s.Pid), IpcMode: container.IpcMode(s.Ipc),
 		Sysctls: s.Sysctls, ShmSize: s.ShmSize, ReadonlyRootfs: s.ReadOnly,
+		DNS: s.Dns, DNSSearch: s.DnsSearch, // for networks without the cluster's DNS; see withResolver
 		LogConfig: container.LogConfig{
 			Type: "json-file", Config: map[string]string{"max-size": "10m", "max-file": "3"},
 		},

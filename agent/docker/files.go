@@ -42,6 +42,9 @@ func (r *Runtime) writeFiles(t *task.Task) ([]string, error) {
 	return r.files.Write(t.ID, uid, gid, t.Files)
 }
 
+// Rewrite implements worker.Runtime.
+func (r *Runtime) Rewrite(id string, files []*api.TaskFile) error { return r.files.Rewrite(id, files) }
+
 // giveFiles changes the owner of the task's files to its user if that is a name. The
 // created container has the /etc/passwd to resolve it.
 func (r *Runtime) giveFiles(ctx context.Context, t *task.Task, container string) error {

@@ -243,6 +243,14 @@ func (r *Runtime) Stop(ctx context.Context, t *task.Task) error {
 	return nil
 }
 
+// Signal sends a signal to the container's first process.
+func (r *Runtime) Signal(ctx context.Context, id, signal string) error {
+	if err := r.docker.ContainerKill(ctx, containerName(r.cfg.Cluster, id), signal); err != nil {
+		return fmt.Errorf("cannot send %s to task %q: %w", signal, id, r.plain(err))
+	}
+	return nil
+}
+
 // Remove deletes the container with its anonymous volumes, and the task's files.
 func (r *Runtime) Remove(ctx context.Context, id string) error {
 	name := containerName(r.cfg.Cluster, id)

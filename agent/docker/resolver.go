@@ -28,7 +28,7 @@ func (r *Runtime) withResolver(t *task.Task) *task.Task {
 	if gateway == "" || slices.ContainsFunc(t.Files, file) || slices.ContainsFunc(t.Spec.Mounts, mount) {
 		return t
 	}
-	text := "nameserver " + gateway + "\n" + searchDomains() + "options ndots:0\n"
+	text := "nameserver " + gateway + "\n" + searchDomains(t.Spec.DnsSearch) + "options ndots:0\n"
 	all := *t
 	all.Files = append(slices.Clip(t.Files), &api.TaskFile{
 		Name: "resolv.conf", Path: resolvConf, Mode: 0o444, Content: []byte(text),
@@ -36,9 +36,12 @@ func (r *Runtime) withResolver(t *task.Task) *task.Task {
 	return &all
 }
 
-// searchDomains returns the "search" line of the host's resolv.conf, or "" if it has
-// none.
-func searchDomains() (line string) {
+// searchDomains returns the "search" line for a task's own domains or, without any, that of the host's resolv.conf. It
+// is "" if that has none.
+func searchDomains(own []string) (line string) {
+	if len(own) > 0 {
+		return "search " + strings.Join(own, " ") + "\n"
+	}
 	file, err := os.Open(resolvConf)
 	if err != nil {
 		return ""

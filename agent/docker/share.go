@@ -25,7 +25,7 @@ func (r *Runtime) share(q *request, t *task.Task) {
 	if t.Network == "" {
 		return
 	}
-	q.net, q.more = nil, nil
+	q.net, q.more, q.host.DNS, q.host.DNSSearch = nil, nil, nil, nil
 	q.config.Hostname, q.config.ExposedPorts, q.host.PortBindings, q.host.ExtraHosts = "", nil, nil, nil
 	q.host.NetworkMode = container.NetworkMode("container:" + containerName(r.cfg.Cluster, t.Network))
 	q.host.Sysctls = maps.Clone(q.host.Sysctls)

@@ -23,6 +23,7 @@ type launch struct {
 	Cgroup          limits
 	StopSignal      int
 	Grace           time.Duration
+	Stdin           bool // standard input is a named pipe instead of /dev/null
 }
 
 // addSecretEnv adds the variables that contain secrets to l.Env. l must not be saved after that.

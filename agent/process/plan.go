@@ -33,6 +33,7 @@ func check(s *api.TaskSpec) error {
 		{"privileged", s.Privileged}, {"sysctls", len(s.Sysctls) > 0}, {"ulimits", len(s.Ulimits) > 0},
 		{"security_opt", len(s.SecurityOpt) > 0}, {"shm_size", s.ShmSize != 0}, {"read_only", s.ReadOnly},
 		{"extra_hosts", len(s.ExtraHosts) > 0}, {"group_add", len(s.GroupAdd) > 0}, {"pid", s.Pid != ""},
+		{"dns", len(s.Dns) > 0}, {"dns_search", len(s.DnsSearch) > 0},
 		{"ipc", s.Ipc != ""}, {"tty", s.Tty}, {"log options", len(s.GetLog().GetOptions()) > 0},
 		{"log driver " + s.GetLog().GetDriver(), s.GetLog().GetDriver() != "" && s.GetLog().GetDriver() != "json-file"},
 	} {
@@ -61,7 +62,7 @@ func (r *Runtime) plan(t *task.Task, dir string) (*launch, error) {
 	}
 	l := &launch{
 		TaskID: t.ID, Version: t.Version, Argv: append(append([]string{}, s.Entrypoint...), s.Command...),
-		Dir: s.Workdir, Grace: 10 * time.Second, StopSignal: int(unix.SIGTERM),
+		Dir: s.Workdir, Grace: 10 * time.Second, StopSignal: int(unix.SIGTERM), Stdin: s.Stdin,
 		Cgroup: limits{Name: taskfiles.FolderName(r.cfg.Cluster + " " + t.ID)},
 	}
 	if res := s.Resources; res != nil {

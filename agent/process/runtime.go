@@ -225,6 +225,22 @@ func (r *Runtime) Stop(ctx context.Context, t *task.Task) error {
 	return nil
 }
 
+// Rewrite implements worker.Runtime.
+func (r *Runtime) Rewrite(id string, files []*api.TaskFile) error { return r.files.Rewrite(id, files) }
+
+// Signal sends a signal to the task's command, but not to its children.
+func (r *Runtime) Signal(_ context.Context, id, signal string) error {
+	var st state
+	number, err := parseSignal(signal)
+	if err = errors.Join(err, load(r.dir(id), stateFile, &st)); err == nil {
+		err = st.Child.signal(number)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot send %s to task %q: %w", signal, id, err)
+	}
+	return nil
+}
+
 // clear kills all processes of a task, the shim first, and removes its cgroup.
 func (r *Runtime) clear(ctx context.Context, l *launch, st state) error {
 	_ = st.Shim.signal(unix.SIGKILL)

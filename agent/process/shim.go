@@ -118,12 +118,12 @@ func (s *supervisor) start(st *state) error {
 	if err != nil {
 		return err
 	}
-	null, err := os.Open(os.DevNull)
+	input, err := s.input()
 	if err != nil {
 		return err
 	}
-	defer null.Close()
-	files := []uintptr{null.Fd()}
+	defer input.Close()
+	files := []uintptr{input.Fd()}
 	var readers []*os.File
 	for range 2 {
 		r, w, err := os.Pipe()

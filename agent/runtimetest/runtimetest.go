@@ -78,7 +78,7 @@ func Run(t *testing.T, f Fixture) {
 		{"a cancelled command leaves no process", execTree}, {"exec with a terminal", terminal},
 		{"exec with separate streams", streams}, {"exec ends for a background process", background},
 		{"log: tail and follow", logs}, {"files", files}, {"volumes", volumes}, {"a volume is removed", removeVolume},
-		{"a volume has an owner", ownedVolume},
+		{"a volume has an owner", ownedVolume}, {"files are reloaded", reloads}, {"attach", attaches},
 		{"user", users}, {"out of memory", memory}, {"wait ends with its context", waits},
 		{"bad command", badCommand}, {"a task and its sidecar share 127.0.0.1", sharedNetwork},
 	} {

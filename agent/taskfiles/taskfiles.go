@@ -5,9 +5,11 @@
 package taskfiles
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -58,7 +60,7 @@ func FolderName(id string) string {
 // Write writes the files of the task id and returns their paths in the order of
 // files. The files belong to uid and gid and have their declared mode; mode 0 means
 // 0400 for a secret and 0444 for a config. If the task has files already, Write keeps
-// them: a task's files never change, and a container may have them mounted.
+// them: a container may have them mounted.
 func (d *Dir) Write(id string, uid, gid int, files []*api.TaskFile) ([]string, error) {
 	if len(files) == 0 {
 		return nil, nil
@@ -104,6 +106,50 @@ func write(path string, f *api.TaskFile, uid, gid int) error {
 		mode = 0o444
 	}
 	return os.Chmod(path, mode)
+}
+
+// Rewrite replaces the content of those of a task's files that have on_change. files are in the order that Write got.
+// A mount of a file would not see another one renamed over it, so they are overwritten: a reader at that moment may get
+// parts of both contents.
+func (d *Dir) Rewrite(id string, files []*api.TaskFile) error {
+	dir := filepath.Join(d.root, FolderName(id))
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		return nil // Write is still to come
+	}
+	for i, f := range files {
+		if f.OnChange == "" {
+			continue
+		}
+		if err := overwrite(filepath.Join(dir, strconv.Itoa(i)), f.Content); err != nil {
+			return fmt.Errorf("cannot write file %q of task %q: %w", f.Name, id, err)
+		}
+	}
+	return nil
+}
+
+func overwrite(path string, content []byte) error {
+	// The folder belongs to the task's user, who must not lead root to another file.
+	old, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	defer old.Close()
+	info, err := old.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return errors.Join(err, errors.New("it is not a regular file"))
+	}
+	if was, err := io.ReadAll(io.LimitReader(old, int64(len(content))+1)); err != nil || bytes.Equal(was, content) {
+		return err
+	}
+	if err := old.Chmod(info.Mode() | 0o200); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", old.Fd()), os.O_WRONLY, 0)
+	if err == nil {
+		_, err = f.Write(content)
+		err = errors.Join(err, f.Truncate(int64(len(content))), f.Close())
+	}
+	return errors.Join(err, old.Chmod(info.Mode()))
 }
 
 func chown(path string, uid, gid int) error {

@@ -19,7 +19,9 @@ import (
 
 // Tasks are the tasks of a node. It is implemented by worker.Worker.
 type Tasks interface {
-	// Attach runs a command in a task, and kills it when ctx ends. It returns task.ErrEnded if the task ends first.
+	// Enter runs a command in a task, and kills it when ctx ends. It returns task.ErrEnded if the task ends first.
+	Enter(ctx context.Context, task string, c *task.Command) (exit int, err error)
+	// Attach is like Enter, but with the task's own program, which keeps running.
 	Attach(ctx context.Context, task string, c *task.Command) (exit int, err error)
 	// Address returns where this node reaches a task, without a port, and the path of the task's network namespace
 	// unless that is the host's.
@@ -133,7 +135,9 @@ func (n *Node) do(
 	var err error
 	switch k := start.GetWhat().(type) {
 	case *api.TunnelStart_Command:
-		exit, err = n.Tasks.Attach(ctx, id, c.command(conn, k.Command))
+		exit, err = n.Tasks.Enter(ctx, id, c.command(conn, k.Command))
+	case *api.TunnelStart_Attach:
+		exit, err = n.Tasks.Attach(ctx, id, c.command(conn, &api.TunnelCommand{Stdin: true}))
 	case *api.TunnelStart_Port:
 		err = n.connect(ctx, conn, id, k.Port.Port)
 	default:

@@ -76,13 +76,21 @@ const startWithin = 30 * time.Second
 // the start: a call that is canceled at once could start the task after it was reported as
 // stopped. running ends with the agent.
 func (a *actor) start(running, ctx context.Context) {
+	wanted, has := a.revisions()
+	t := *a.t
+	if t.Files = wanted.Files; wanted.ID != has { // it may have changed since the task was prepared
+		if err := a.load(ctx, wanted, nil); err != nil {
+			a.hostFault(ctx, err)
+			return
+		}
+	}
 	if !a.sidecars.start(ctx) {
 		return
 	}
 	running, cancel := context.WithCancel(running)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { wake.Sleep(running, startWithin); cancel() })()
-	seen, err := a.runtime.Start(running, a.t)
+	seen, err := a.runtime.Start(running, &t)
 	switch {
 	case err == nil:
 		a.running(seen, false)
@@ -169,6 +177,9 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 			check(live, liveness)
 		}
 	}
+	if wanted, _ := a.revisions(); wanted.ID != "" {
+		checks.Go(func() { a.reloads(during) })
+	}
 	if a.sidecars != nil {
 		checks.Go(func() {
 			if why := a.sidecars.tend(during); why != "" {
@@ -230,10 +241,10 @@ func (a *actor) stop(ctx context.Context) {
 	}
 }
 
-// resolve replaces the url placeholders of a task. Containers reach services by name, those of other
+// urls returns what the url placeholders of a task stand for. Containers reach services by name, those of other
 // stacks by NAME.STACK; processes reach them, on whatever node and runtime, by a port of their own node.
-func (w *Worker) resolve(t *task.Task) {
-	url := func(u api.Url) string {
+func (w *Worker) urls(t *task.Task) func(api.Url) string {
+	return func(u api.Url) string {
 		host, port, id := u.Service, itoa(u.Port), t.Stack+"/"+u.Service
 		if stack, name, other := strings.Cut(u.Service, "/"); other {
 			host, id = name+"."+stack, u.Service
@@ -249,6 +260,11 @@ func (w *Worker) resolve(t *task.Task) {
 		}
 		return u.Scheme + "://" + net.JoinHostPort(host, port)
 	}
+}
+
+// resolve replaces the url placeholders of a task.
+func (w *Worker) resolve(t *task.Task) {
+	url := w.urls(t)
 	for k, v := range t.Spec.Env {
 		t.Spec.Env[k] = api.ResolveUrls(v, url)
 	}
@@ -258,12 +274,17 @@ func (w *Worker) resolve(t *task.Task) {
 	for i, v := range t.Spec.Entrypoint {
 		t.Spec.Entrypoint[i] = api.ResolveUrls(v, url)
 	}
-	files := make([]*api.TaskFile, len(t.Files))
-	for i, f := range t.Files {
+	t.Files = resolveFiles(t.Files, url)
+}
+
+// resolveFiles returns files without url placeholders.
+func resolveFiles(all []*api.TaskFile, url func(api.Url) string) []*api.TaskFile {
+	files := make([]*api.TaskFile, len(all))
+	for i, f := range all {
 		if files[i] = f; !f.Secret {
-			content := api.ResolveUrls(string(f.Content), url)
-			files[i] = &api.TaskFile{Name: f.Name, Path: f.Path, Mode: f.Mode, Content: []byte(content)}
+			files[i] = proto.CloneOf(f)
+			files[i].Content = []byte(api.ResolveUrls(string(f.Content), url))
 		}
 	}
-	t.Files = files
+	return files
 }

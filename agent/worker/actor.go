@@ -24,6 +24,7 @@ type actor struct {
 	runtime Runtime
 	created time.Time   // identifies the task together with its id
 	changes wake.Signal // what Next considers may have changed
+	revised wake.Signal // revision has changed
 	// sidecars are those of the task; nil: it has none.
 	sidecars *sidecars
 
@@ -36,6 +37,7 @@ type actor struct {
 	mu        sync.Mutex
 	notBefore time.Time
 	k         task.Knowledge
+	revision  task.Revision // that the task should have; t.Files are those of its first assignment
 	status    *api.TaskStatus
 	reported  bool // status is from this agent's own observation
 	healthy   bool // the task is ready, apart from its sidecars
@@ -57,6 +59,7 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 	a := &actor{
 		w: w, t: t, runtime: w.runtimes[t.Spec.Runtime], created: as.CreatedAt.AsTime(),
 	}
+	a.revision = task.Revision{ID: as.Revision, Files: t.Files}
 	a.k = task.Knowledge{Desired: as.Desired, State: as.Status.GetState(), Hold: as.Hold, Drained: as.Drained}
 	// The engine's status holds until this agent has observed the task, so that an
 	// adopted task stays in rotation.
@@ -75,11 +78,16 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 
 // assign applies a change of the desired state.
 func (a *actor) assign(as *api.Assignment) {
+	files := resolveFiles(as.Files, a.w.urls(a.t))
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if as.Desired > a.k.Desired || as.Drained && !a.k.Drained {
 		a.k.Desired, a.k.Drained = max(as.Desired, a.k.Desired), as.Drained
 		a.interrupt()
+	}
+	if as.Revision != "" && as.Revision != a.revision.ID {
+		a.revision = task.Revision{ID: as.Revision, Files: files}
+		a.revised.Set()
 	}
 	if a.k.Hold && !as.Hold {
 		a.k.Hold = false

@@ -15,9 +15,9 @@ const killed = 128 + 9
 // endWithin is how long after the death of a task's processes its runtime may notice that it has ended.
 const endWithin = 500 * time.Millisecond
 
-// Attach runs a command inside the task with this id for an operator, and kills it when ctx ends. It returns
+// Enter runs a command inside the task with this id for an operator, and kills it when ctx ends. It returns
 // task.ErrEnded if the task ends first.
-func (w *Worker) Attach(ctx context.Context, id string, c *task.Command) (exit int, err error) {
+func (w *Worker) Enter(ctx context.Context, id string, c *task.Command) (exit int, err error) {
 	a, err := w.running(id)
 	if err != nil {
 		return -1, err
@@ -44,6 +44,34 @@ func (w *Worker) Attach(ctx context.Context, id string, c *task.Command) (exit i
 		return killed, task.ErrEnded
 	}
 	return exit, err
+}
+
+// Attach connects an operator with the streams that the task's own program has, until ctx ends or the operator
+// detaches. If the task ends first, it returns its exit code and task.ErrEnded.
+func (w *Worker) Attach(ctx context.Context, id string, c *task.Command) (exit int, err error) {
+	a, err := w.running(id)
+	if err != nil {
+		return -1, err
+	}
+	if !a.t.Spec.Stdin {
+		c.Stdin = nil
+	}
+	if a.t.Spec.Tty {
+		c.Terminal = &task.Size{}
+	}
+	if err := a.runtime.Attach(ctx, id, c); err != nil {
+		return -1, err
+	}
+	patience := startWithin // without a terminal, only the end of the task closes its streams
+	if a.t.Spec.Tty {
+		patience = endWithin
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if seen, err := a.runtime.Wait(ctx, id); err == nil {
+		return seen.ExitCode, task.ErrEnded
+	}
+	return 0, nil
 }
 
 // Address returns where this node reaches the task with this id, without a port, and the path of its network namespace

@@ -236,3 +236,7 @@ func (f *fake) done(what, id string) int {
 	}
 	return n
 }
+
+func (f *fake) Attach(context.Context, string, *task.Command) error { return errors.ErrUnsupported }
+func (f *fake) Rewrite(string, []*api.TaskFile) error               { return errors.ErrUnsupported }
+func (f *fake) Signal(context.Context, string, string) error        { return errors.ErrUnsupported }

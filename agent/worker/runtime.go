@@ -35,6 +35,13 @@ type Runtime interface {
 	// Exec runs a command inside the task, and kills it with its children when ctx
 	// ends. It returns once the command's output is written.
 	Exec(ctx context.Context, id string, c *task.Command) (exit int, err error)
+	// Attach connects the streams of c to the task's own program, until that ends, ctx does, or the operator detaches.
+	// The end of c.Stdin isn't passed on, and a c.Stdout that blocks doesn't block the program for long.
+	Attach(ctx context.Context, id string, c *task.Command) error
+	// Rewrite replaces the content of those of a prepared task's files that have on_change. files are all of them.
+	Rewrite(id string, files []*api.TaskFile) error
+	// Signal sends a signal, such as "SIGHUP", to the first process of a running task.
+	Signal(ctx context.Context, id, signal string) error
 	// Logs passes the task's lines to emit, oldest first, until the log ends (with
 	// Follow: until the task has ended) or emit fails.
 	Logs(ctx context.Context, id string, opt task.LogOptions, emit func(task.Line) error) error

@@ -99,13 +99,15 @@ func (c *sidecars) status(s *sidecar) *api.TaskStatus {
 func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) {
 	t := c.a.t
 	spec := proto.CloneOf(s.Task)
+	spec.Dns, spec.DnsSearch = t.Spec.Dns, t.Spec.DnsSearch
 	as := &api.Assignment{
 		TaskId: c.id(s, run), Desired: api.TaskDesired_TASK_DESIRED_RUN, CreatedAt: timestamppb.New(c.a.created),
 		Stack: t.Stack, Service: t.Service, Slot: t.Slot, Version: t.Version, Labels: t.Labels, Networks: t.Networks,
 		Spec: spec,
 	}
 	if !task.Holds(s.Sidecar) {
-		spec.Mounts, as.Files, as.Volumes = t.Spec.Mounts, t.Files, t.Volumes
+		wanted, _ := c.a.revisions()
+		spec.Mounts, as.Volumes, as.Revision, as.Files = t.Spec.Mounts, t.Volumes, wanted.ID, wanted.Files
 		if spec.GetHealth().GetType() != api.HealthNone {
 			spec.Liveness = spec.Health // it is restarted if it stays unhealthy; the check of an image doesn't do that
 		}
@@ -141,7 +143,7 @@ func holds(s *sidecar) bool       { return task.Holds(s.Sidecar) }
 func declared(s *sidecar) bool    { return !holds(s) }
 func startsEarly(s *sidecar) bool { return declared(s) && s.Start != api.StartAfter }
 
-// fetch begins to prepare the sidecars.
+// fetch begins to prepare the sidecars. Those that run only get the task's newest files.
 func (c *sidecars) fetch() {
 	if c != nil {
 		c.assignAll(every, hold)

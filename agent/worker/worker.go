@@ -310,7 +310,7 @@ func (w *Worker) Facts(ctx context.Context) []*api.RuntimeFacts {
 	}
 	wg.Wait()
 	for _, f := range all {
-		f.Sidecars, f.ImageHealth, f.HostSettings = true, true, true
+		f.Sidecars, f.ImageHealth, f.HostSettings, f.Reloads = true, true, true, true
 	}
 	return all
 }

@@ -86,8 +86,7 @@ func TestLogin(t *testing.T) {
 	if got := login("desk", dev, file); !strings.Contains(got, "your role is deploy") {
 		t.Errorf("on another machine: %s", got)
 	}
-	out, err = as("dev", "ps").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "logged in elsewhere") {
+	if out, err = as("dev", "ps").CombinedOutput(); err != nil {
 		t.Errorf("the first machine then: %v, %s", err, out)
 	}
 	guest := &mockoidc.MockUser{Subject: "2", Email: "guest@example.com", EmailVerified: true}

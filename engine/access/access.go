@@ -55,6 +55,8 @@ var rules = map[string]caller{
 	apiconnect.ClusterServiceLogsProcedure:             viewer,
 	apiconnect.ClusterServiceEventsProcedure:           viewer,
 	apiconnect.ClusterServiceListSecretsProcedure:      viewer,
+	apiconnect.ClusterServiceGetRecipientProcedure:     viewer,
+	apiconnect.ClusterServiceCreateLoginLinkProcedure:  viewer,
 	apiconnect.ClusterServicePlanProcedure:             viewer,
 	apiconnect.ClusterServiceListNetworksProcedure:     viewer,
 	apiconnect.ClusterServiceCheckNetworksProcedure:    viewer,
@@ -124,7 +126,7 @@ var rules = map[string]caller{
 func MayBeStale(procedure string) bool {
 	switch procedure {
 	case apiconnect.ClusterServicePlanProcedure, apiconnect.ClusterServiceCheckNetworksProcedure,
-		apiconnect.ClusterServiceListVolumesProcedure,
+		apiconnect.ClusterServiceListVolumesProcedure, apiconnect.ClusterServiceCreateLoginLinkProcedure,
 		apiconnect.ClusterServiceGetUsageProcedure: // only the leader can ask nodes
 		return false
 	}
@@ -188,11 +190,14 @@ func checkOperator(v state.View, id ca.Identity, need caller) error {
 		return nil
 	}
 	o := v.Operator(id.ID)
+	other := slices.Contains(o.GetOtherKeys(), id.Key)
 	switch {
-	case o != nil && o.KeyDigest != id.Key && o.Login != "":
+	case other && !id.Verified:
+		return refuse(connect.CodeUnauthenticated, "", "this login of operator %q has expired: log in again", o.Name)
+	case o != nil && o.KeyDigest != id.Key && !other && o.Login != "":
 		return refuse(connect.CodePermissionDenied, "",
 			"operator %q has logged in elsewhere since: `orch login`", o.Name)
-	case o == nil || o.KeyDigest != id.Key:
+	case o == nil || o.KeyDigest != id.Key && !other:
 		return refuse(connect.CodePermissionDenied, "",
 			"operator %q is not, or no longer, known to the cluster: an admin can `orch operator add` it", id.ID)
 	case need == itself:

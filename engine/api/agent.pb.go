@@ -661,6 +661,7 @@ type Assignment struct {
 	Drained       bool                   `protobuf:"varint,18,opt,name=drained,proto3" json:"drained,omitempty"`                     // with desired STOP: stop it now; otherwise it finishes in-flight connections
 	SecretEnv     []string               `protobuf:"bytes,20,rep,name=secret_env,json=secretEnv,proto3" json:"secret_env,omitempty"` // variables in the spec's env that contain secrets: not for disks and logs
 	Status        *TaskStatus            `protobuf:"bytes,15,opt,name=status,proto3" json:"status,omitempty"`                        // last one the engine knows: a task that ended never starts again
+	Revision      string                 `protobuf:"bytes,21,opt,name=revision,proto3" json:"revision,omitempty"`                    // id of that of `files`, which are sent again when it changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -826,6 +827,13 @@ func (x *Assignment) GetStatus() *TaskStatus {
 		return x.Status
 	}
 	return nil
+}
+
+func (x *Assignment) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
 }
 
 // TaskNetwork is a network as one task joins it.
@@ -1063,6 +1071,7 @@ type EndpointRouting struct {
 	HttpsPort      uint32                 `protobuf:"varint,2,opt,name=https_port,json=httpsPort,proto3" json:"https_port,omitempty"`
 	TrustedProxies []string               `protobuf:"bytes,3,rep,name=trusted_proxies,json=trustedProxies,proto3" json:"trusted_proxies,omitempty"` // CIDRs of the load balancers before the nodes
 	TicketKeys     [][]byte               `protobuf:"bytes,4,rep,name=ticket_keys,json=ticketKeys,proto3" json:"ticket_keys,omitempty"`             // as in TicketKeys, but not sealed; empty: each node has its own
+	Tracing        *Tracing               `protobuf:"bytes,5,opt,name=tracing,proto3" json:"tracing,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1121,6 +1130,13 @@ func (x *EndpointRouting) GetTrustedProxies() []string {
 func (x *EndpointRouting) GetTicketKeys() [][]byte {
 	if x != nil {
 		return x.TicketKeys
+	}
+	return nil
+}
+
+func (x *EndpointRouting) GetTracing() *Tracing {
+	if x != nil {
+		return x.Tracing
 	}
 	return nil
 }
@@ -1481,6 +1497,7 @@ type Endpoint struct {
 	Slot          string                 `protobuf:"bytes,8,opt,name=slot,proto3" json:"slot,omitempty"`                                                                                     // its key: "1"
 	Addresses     map[string]string      `protobuf:"bytes,9,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by network id
 	Starting      bool                   `protobuf:"varint,10,opt,name=starting,proto3" json:"starting,omitempty"`                                                                           // attached to its networks, but out of rotation: not ready yet, or not any more
+	Resolvers     []string               `protobuf:"bytes,11,rep,name=resolvers,proto3" json:"resolvers,omitempty"`                                                                          // as TaskSpec.dns
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1583,6 +1600,13 @@ func (x *Endpoint) GetStarting() bool {
 		return x.Starting
 	}
 	return false
+}
+
+func (x *Endpoint) GetResolvers() []string {
+	if x != nil {
+		return x.Resolvers
+	}
+	return nil
 }
 
 // Followed reports the state of a node's data plane. It is sent after each change.
@@ -2475,6 +2499,8 @@ type NodeUsage struct {
 	Tasks         []*TaskUsage           `protobuf:"bytes,8,rep,name=tasks,proto3" json:"tasks,omitempty"`       // those that run
 	Services      []*ServiceTraffic      `protobuf:"bytes,9,rep,name=services,proto3" json:"services,omitempty"` // those that had any
 	History       *UsageHistory          `protobuf:"bytes,10,opt,name=history,proto3" json:"history,omitempty"`
+	RuntimeCalls  []*RuntimeCalls        `protobuf:"bytes,11,rep,name=runtime_calls,json=runtimeCalls,proto3" json:"runtime_calls,omitempty"`
+	InFlight      uint32                 `protobuf:"varint,12,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"` // connections and requests that the node forwards now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2577,6 +2603,20 @@ func (x *NodeUsage) GetHistory() *UsageHistory {
 		return x.History
 	}
 	return nil
+}
+
+func (x *NodeUsage) GetRuntimeCalls() []*RuntimeCalls {
+	if x != nil {
+		return x.RuntimeCalls
+	}
+	return nil
+}
+
+func (x *NodeUsage) GetInFlight() uint32 {
+	if x != nil {
+		return x.InFlight
+	}
+	return 0
 }
 
 // TaskUsage is what a task uses, with its sidecars.
@@ -2819,6 +2859,75 @@ func (x *ServiceTraffic) GetLatencySeconds() float64 {
 	return 0
 }
 
+// RuntimeCalls counts the calls of one kind that an agent has made to a runtime.
+type RuntimeCalls struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Runtime       string                 `protobuf:"bytes,1,opt,name=runtime,proto3" json:"runtime,omitempty"`
+	Call          string                 `protobuf:"bytes,2,opt,name=call,proto3" json:"call,omitempty"` // prepare | start | inspect | stop | remove
+	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	Seconds       float64                `protobuf:"fixed64,4,opt,name=seconds,proto3" json:"seconds,omitempty"` // sum
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RuntimeCalls) Reset() {
+	*x = RuntimeCalls{}
+	mi := &file_engine_api_agent_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RuntimeCalls) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RuntimeCalls) ProtoMessage() {}
+
+func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RuntimeCalls.ProtoReflect.Descriptor instead.
+func (*RuntimeCalls) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *RuntimeCalls) GetRuntime() string {
+	if x != nil {
+		return x.Runtime
+	}
+	return ""
+}
+
+func (x *RuntimeCalls) GetCall() string {
+	if x != nil {
+		return x.Call
+	}
+	return ""
+}
+
+func (x *RuntimeCalls) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *RuntimeCalls) GetSeconds() float64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
 // CheckQuery has a node check whether it reaches the others.
 type CheckQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2829,7 +2938,7 @@ type CheckQuery struct {
 
 func (x *CheckQuery) Reset() {
 	*x = CheckQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2841,7 +2950,7 @@ func (x *CheckQuery) String() string {
 func (*CheckQuery) ProtoMessage() {}
 
 func (x *CheckQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2854,7 +2963,7 @@ func (x *CheckQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckQuery.ProtoReflect.Descriptor instead.
 func (*CheckQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CheckQuery) GetNow() *timestamppb.Timestamp {
@@ -2878,7 +2987,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2890,7 +2999,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2903,7 +3012,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Finding) GetNode() string {
@@ -2948,14 +3057,15 @@ type TaskFile struct {
 	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	Mode          uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
 	Content       []byte                 `protobuf:"bytes,4,opt,name=content,proto3" json:"content,omitempty"`
-	Secret        bool                   `protobuf:"varint,5,opt,name=secret,proto3" json:"secret,omitempty"` // written to tmpfs only
+	Secret        bool                   `protobuf:"varint,5,opt,name=secret,proto3" json:"secret,omitempty"`                    // written to tmpfs only
+	OnChange      string                 `protobuf:"bytes,6,opt,name=on_change,json=onChange,proto3" json:"on_change,omitempty"` // as in FileRef
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskFile) Reset() {
 	*x = TaskFile{}
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2967,7 +3077,7 @@ func (x *TaskFile) String() string {
 func (*TaskFile) ProtoMessage() {}
 
 func (x *TaskFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2980,7 +3090,7 @@ func (x *TaskFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFile.ProtoReflect.Descriptor instead.
 func (*TaskFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TaskFile) GetName() string {
@@ -3018,6 +3128,13 @@ func (x *TaskFile) GetSecret() bool {
 	return false
 }
 
+func (x *TaskFile) GetOnChange() string {
+	if x != nil {
+		return x.OnChange
+	}
+	return ""
+}
+
 // ExecRequest runs a command in a task; the answer is an ExecResult. Commands run
 // concurrently and end in any order. When the session ends, they are killed and
 // not answered.
@@ -3033,7 +3150,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3045,7 +3162,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3175,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ExecRequest) GetId() string {
@@ -3103,7 +3220,7 @@ type ExecResult struct {
 
 func (x *ExecResult) Reset() {
 	*x = ExecResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3115,7 +3232,7 @@ func (x *ExecResult) String() string {
 func (*ExecResult) ProtoMessage() {}
 
 func (x *ExecResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3128,7 +3245,7 @@ func (x *ExecResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResult.ProtoReflect.Descriptor instead.
 func (*ExecResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExecResult) GetId() string {
@@ -3176,7 +3293,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3188,7 +3305,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3201,7 +3318,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LogRequest) GetSubscription() string {
@@ -3265,7 +3382,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3277,7 +3394,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3290,7 +3407,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -3323,7 +3440,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3335,7 +3452,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3348,7 +3465,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -3372,7 +3489,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3384,7 +3501,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3397,7 +3514,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -3454,7 +3571,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3466,7 +3583,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3479,7 +3596,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -3518,7 +3635,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3530,7 +3647,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3543,7 +3660,7 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
@@ -3592,7 +3709,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\vAssignments\x12\x12\n" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12)\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x13.orch.v1.AssignmentR\x05tasks\x12\x18\n" +
-	"\aremoved\x18\x03 \x03(\tR\aremoved\"\x8b\x06\n" +
+	"\aremoved\x18\x03 \x03(\tR\aremoved\"\xa7\x06\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
@@ -3617,7 +3734,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\adrained\x18\x12 \x01(\bR\adrained\x12\x1d\n" +
 	"\n" +
 	"secret_env\x18\x14 \x03(\tR\tsecretEnv\x12+\n" +
-	"\x06status\x18\x0f \x01(\v2\x13.orch.v1.TaskStatusR\x06status\x1a9\n" +
+	"\x06status\x18\x0f \x01(\v2\x13.orch.v1.TaskStatusR\x06status\x12\x1a\n" +
+	"\brevision\x18\x15 \x01(\tR\brevision\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"\x9d\x01\n" +
@@ -3642,14 +3760,15 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	" \x03(\tR\x0fremovedNetworks\x122\n" +
 	"\arouting\x18\v \x01(\v2\x18.orch.v1.EndpointRoutingR\arouting\x12<\n" +
 	"\fcertificates\x18\f \x03(\v2\x18.orch.v1.NameCertificateR\fcertificates\x121\n" +
-	"\x14removed_certificates\x18\r \x03(\tR\x13removedCertificates\"\x97\x01\n" +
+	"\x14removed_certificates\x18\r \x03(\tR\x13removedCertificates\"\xc3\x01\n" +
 	"\x0fEndpointRouting\x12\x1b\n" +
 	"\thttp_port\x18\x01 \x01(\rR\bhttpPort\x12\x1d\n" +
 	"\n" +
 	"https_port\x18\x02 \x01(\rR\thttpsPort\x12'\n" +
 	"\x0ftrusted_proxies\x18\x03 \x03(\tR\x0etrustedProxies\x12\x1f\n" +
 	"\vticket_keys\x18\x04 \x03(\fR\n" +
-	"ticketKeys\"\x97\x01\n" +
+	"ticketKeys\x12*\n" +
+	"\atracing\x18\x05 \x01(\v2\x10.orch.v1.TracingR\atracing\"\x97\x01\n" +
 	"\x0fEndpointNetwork\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03vni\x18\x02 \x01(\rR\x03vni\x12\x16\n" +
@@ -3691,7 +3810,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x8b\x03\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xa9\x03\n" +
 	"\bEndpoint\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -3705,7 +3824,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04slot\x18\b \x01(\tR\x04slot\x12>\n" +
 	"\taddresses\x18\t \x03(\v2 .orch.v1.Endpoint.AddressesEntryR\taddresses\x12\x1a\n" +
 	"\bstarting\x18\n" +
-	" \x01(\bR\bstarting\x1a<\n" +
+	" \x01(\bR\bstarting\x12\x1c\n" +
+	"\tresolvers\x18\v \x03(\tR\tresolvers\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x01\n" +
@@ -3772,7 +3892,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\binterval\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\binterval\x120\n" +
 	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x12\n" +
 	"\x04cpus\x18\x03 \x03(\x02R\x04cpus\x12\x16\n" +
-	"\x06memory\x18\x04 \x03(\x04R\x06memory\"\x80\x03\n" +
+	"\x06memory\x18\x04 \x03(\x04R\x06memory\"\xd9\x03\n" +
 	"\tNodeUsage\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1f\n" +
 	"\vcpu_seconds\x18\x02 \x01(\x01R\n" +
@@ -3787,7 +3907,9 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05tasks\x18\b \x03(\v2\x12.orch.v1.TaskUsageR\x05tasks\x123\n" +
 	"\bservices\x18\t \x03(\v2\x17.orch.v1.ServiceTrafficR\bservices\x12/\n" +
 	"\ahistory\x18\n" +
-	" \x01(\v2\x15.orch.v1.UsageHistoryR\ahistory\"\x9d\x02\n" +
+	" \x01(\v2\x15.orch.v1.UsageHistoryR\ahistory\x12:\n" +
+	"\rruntime_calls\x18\v \x03(\v2\x15.orch.v1.RuntimeCallsR\fruntimeCalls\x12\x1b\n" +
+	"\tin_flight\x18\f \x01(\rR\binFlight\"\x9d\x02\n" +
 	"\tTaskUsage\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1f\n" +
 	"\vcpu_seconds\x18\x02 \x01(\x01R\n" +
@@ -3807,7 +3929,12 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\brequests\x18\x03 \x01(\x04R\brequests\x12\x1a\n" +
 	"\bfailures\x18\x04 \x01(\x04R\bfailures\x12\x18\n" +
 	"\alatency\x18\x05 \x03(\x04R\alatency\x12'\n" +
-	"\x0flatency_seconds\x18\x06 \x01(\x01R\x0elatencySeconds\":\n" +
+	"\x0flatency_seconds\x18\x06 \x01(\x01R\x0elatencySeconds\"l\n" +
+	"\fRuntimeCalls\x12\x18\n" +
+	"\aruntime\x18\x01 \x01(\tR\aruntime\x12\x12\n" +
+	"\x04call\x18\x02 \x01(\tR\x04call\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x18\n" +
+	"\aseconds\x18\x04 \x01(\x01R\aseconds\":\n" +
 	"\n" +
 	"CheckQuery\x12,\n" +
 	"\x03now\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"i\n" +
@@ -3816,13 +3943,14 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x12\n" +
 	"\x04what\x18\x03 \x01(\tR\x04what\x12\x0e\n" +
 	"\x02ok\x18\x04 \x01(\bR\x02ok\x12\x12\n" +
-	"\x04text\x18\x05 \x01(\tR\x04text\"x\n" +
+	"\x04text\x18\x05 \x01(\tR\x04text\"\x95\x01\n" +
 	"\bTaskFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\rR\x04mode\x12\x18\n" +
 	"\acontent\x18\x04 \x01(\fR\acontent\x12\x16\n" +
-	"\x06secret\x18\x05 \x01(\bR\x06secret\"\x85\x01\n" +
+	"\x06secret\x18\x05 \x01(\bR\x06secret\x12\x1b\n" +
+	"\ton_change\x18\x06 \x01(\tR\bonChange\"\x85\x01\n" +
 	"\vExecRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x18\n" +
@@ -3878,7 +4006,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -3910,122 +4038,126 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*TaskUsage)(nil),             // 27: orch.v1.TaskUsage
 	(*NetworkUsage)(nil),          // 28: orch.v1.NetworkUsage
 	(*ServiceTraffic)(nil),        // 29: orch.v1.ServiceTraffic
-	(*CheckQuery)(nil),            // 30: orch.v1.CheckQuery
-	(*Finding)(nil),               // 31: orch.v1.Finding
-	(*TaskFile)(nil),              // 32: orch.v1.TaskFile
-	(*ExecRequest)(nil),           // 33: orch.v1.ExecRequest
-	(*ExecResult)(nil),            // 34: orch.v1.ExecResult
-	(*LogRequest)(nil),            // 35: orch.v1.LogRequest
-	(*LogFilter)(nil),             // 36: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 37: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 38: orch.v1.LogBatch
-	(*LogLine)(nil),               // 39: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 40: orch.v1.PublishLogsResponse
-	nil,                           // 41: orch.v1.Assignment.LabelsEntry
-	nil,                           // 42: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 43: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 44: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 45: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 46: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 47: orch.v1.NodeFacts
-	(*TaskStatus)(nil),            // 48: orch.v1.TaskStatus
-	(*Membership)(nil),            // 49: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 50: google.protobuf.Duration
-	(TaskDesired)(0),              // 51: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 52: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 53: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 54: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 55: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 56: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 57: orch.v1.NameCertificate
-	(*RouteSpec)(nil),             // 58: orch.v1.RouteSpec
-	(*HostPort)(nil),              // 59: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 60: orch.v1.TunnelRequest
-	(*HealthCheck)(nil),           // 61: orch.v1.HealthCheck
+	(*RuntimeCalls)(nil),          // 30: orch.v1.RuntimeCalls
+	(*CheckQuery)(nil),            // 31: orch.v1.CheckQuery
+	(*Finding)(nil),               // 32: orch.v1.Finding
+	(*TaskFile)(nil),              // 33: orch.v1.TaskFile
+	(*ExecRequest)(nil),           // 34: orch.v1.ExecRequest
+	(*ExecResult)(nil),            // 35: orch.v1.ExecResult
+	(*LogRequest)(nil),            // 36: orch.v1.LogRequest
+	(*LogFilter)(nil),             // 37: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 38: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 39: orch.v1.LogBatch
+	(*LogLine)(nil),               // 40: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 41: orch.v1.PublishLogsResponse
+	nil,                           // 42: orch.v1.Assignment.LabelsEntry
+	nil,                           // 43: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 44: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 45: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 46: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 47: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 48: orch.v1.NodeFacts
+	(*TaskStatus)(nil),            // 49: orch.v1.TaskStatus
+	(*Membership)(nil),            // 50: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 51: google.protobuf.Duration
+	(TaskDesired)(0),              // 52: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 53: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 54: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 55: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 56: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 57: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 58: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 59: orch.v1.Tracing
+	(*RouteSpec)(nil),             // 60: orch.v1.RouteSpec
+	(*HostPort)(nil),              // 61: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 62: orch.v1.TunnelRequest
+	(*HealthCheck)(nil),           // 63: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,  // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	2,  // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	46, // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	47, // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
-	34, // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
+	47, // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	48, // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	35, // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	14, // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
 	16, // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
-	47, // 7: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	48, // 8: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	48, // 7: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	49, // 8: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	4,  // 9: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	5,  // 10: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
-	35, // 11: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	37, // 12: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	36, // 11: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
+	38, // 12: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	2,  // 13: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	49, // 14: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
-	33, // 15: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
+	50, // 14: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	34, // 15: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	15, // 16: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	8,  // 17: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
-	50, // 18: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	51, // 18: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	6,  // 19: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	51, // 20: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	52, // 21: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
-	32, // 22: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
+	52, // 20: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	53, // 21: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	33, // 22: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	7,  // 23: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	53, // 24: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	41, // 25: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	54, // 26: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	55, // 27: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	55, // 28: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	48, // 29: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	56, // 30: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	54, // 24: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	42, // 25: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	55, // 26: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	56, // 27: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	56, // 28: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	49, // 29: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	57, // 30: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	12, // 31: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	13, // 32: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	11, // 33: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	10, // 34: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	9,  // 35: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	57, // 36: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
-	54, // 37: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	42, // 38: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	58, // 39: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	43, // 40: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	59, // 41: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	44, // 42: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	45, // 43: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	22, // 44: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	30, // 45: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	20, // 46: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	18, // 47: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	17, // 48: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	60, // 49: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	24, // 50: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	23, // 51: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	31, // 52: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	21, // 53: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	19, // 54: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	26, // 55: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	61, // 56: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	50, // 57: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	50, // 58: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	55, // 59: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	55, // 60: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	27, // 61: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	29, // 62: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	25, // 63: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	28, // 64: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	25, // 65: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	55, // 66: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	50, // 67: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	55, // 68: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	36, // 69: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	55, // 70: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	39, // 71: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	55, // 72: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,  // 73: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	38, // 74: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	3,  // 75: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	40, // 76: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	75, // [75:77] is the sub-list for method output_type
-	73, // [73:75] is the sub-list for method input_type
-	73, // [73:73] is the sub-list for extension type_name
-	73, // [73:73] is the sub-list for extension extendee
-	0,  // [0:73] is the sub-list for field type_name
+	58, // 36: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	59, // 37: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	55, // 38: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	43, // 39: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	60, // 40: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	44, // 41: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	61, // 42: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	45, // 43: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	46, // 44: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	22, // 45: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	31, // 46: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	20, // 47: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	18, // 48: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	17, // 49: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	62, // 50: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	24, // 51: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	23, // 52: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	32, // 53: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	21, // 54: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	19, // 55: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	26, // 56: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	63, // 57: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	51, // 58: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	51, // 59: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	56, // 60: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	56, // 61: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	27, // 62: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	29, // 63: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	25, // 64: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	30, // 65: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	28, // 66: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	25, // 67: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	56, // 68: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	51, // 69: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	56, // 70: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	37, // 71: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	56, // 72: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	40, // 73: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	56, // 74: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,  // 75: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	39, // 76: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	3,  // 77: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	41, // 78: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	77, // [77:79] is the sub-list for method output_type
+	75, // [75:77] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -4074,7 +4206,7 @@ func file_engine_api_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   46,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

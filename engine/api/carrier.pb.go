@@ -790,6 +790,7 @@ func (*TotalsRequest) Descriptor() ([]byte, []int) {
 type TotalsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Services      []*ServiceTraffic      `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
+	InFlight      uint32                 `protobuf:"varint,2,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"` // as in NodeUsage
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -829,6 +830,13 @@ func (x *TotalsResponse) GetServices() []*ServiceTraffic {
 		return x.Services
 	}
 	return nil
+}
+
+func (x *TotalsResponse) GetInFlight() uint32 {
+	if x != nil {
+		return x.InFlight
+	}
+	return 0
 }
 
 type InspectRequest struct {
@@ -1349,9 +1357,10 @@ const file_engine_api_carrier_proto_rawDesc = "" +
 	"TasksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x0f\n" +
-	"\rTotalsRequest\"E\n" +
+	"\rTotalsRequest\"b\n" +
 	"\x0eTotalsResponse\x123\n" +
-	"\bservices\x18\x01 \x03(\v2\x17.orch.v1.ServiceTrafficR\bservices\"&\n" +
+	"\bservices\x18\x01 \x03(\v2\x17.orch.v1.ServiceTrafficR\bservices\x12\x1b\n" +
+	"\tin_flight\x18\x02 \x01(\rR\binFlight\"&\n" +
 	"\x0eInspectRequest\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"\xee\x01\n" +
 	"\n" +

@@ -5260,6 +5260,94 @@ func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
 	return nil
 }
 
+type GetRecipientRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRecipientRequest) Reset() {
+	*x = GetRecipientRequest{}
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRecipientRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRecipientRequest) ProtoMessage() {}
+
+func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
+func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *GetRecipientRequest) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+type GetRecipientResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Recipient     string                 `protobuf:"bytes,1,opt,name=recipient,proto3" json:"recipient,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRecipientResponse) Reset() {
+	*x = GetRecipientResponse{}
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRecipientResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRecipientResponse) ProtoMessage() {}
+
+func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
+func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *GetRecipientResponse) GetRecipient() string {
+	if x != nil {
+		return x.Recipient
+	}
+	return ""
+}
+
 type RemoveSecretRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -5269,7 +5357,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5281,7 +5369,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5294,7 +5382,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -5312,7 +5400,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5324,7 +5412,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5337,7 +5425,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 type RotateSecretRequest struct {
@@ -5353,7 +5441,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5365,7 +5453,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5378,7 +5466,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -5427,7 +5515,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5439,7 +5527,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5452,7 +5540,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -5485,7 +5573,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5497,7 +5585,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5510,7 +5598,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -5531,7 +5619,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5543,7 +5631,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5556,7 +5644,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -5593,7 +5681,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5605,7 +5693,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5618,7 +5706,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -5665,7 +5753,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5677,7 +5765,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5690,7 +5778,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -5711,7 +5799,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5723,7 +5811,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5736,7 +5824,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -5768,7 +5856,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5780,7 +5868,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5793,7 +5881,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 type RebalanceRequest struct {
@@ -5806,7 +5894,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5818,7 +5906,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5831,7 +5919,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -5857,7 +5945,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5869,7 +5957,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5882,7 +5970,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -5905,7 +5993,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5917,7 +6005,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5930,7 +6018,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Move) GetTaskId() string {
@@ -5972,7 +6060,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5984,7 +6072,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5997,7 +6085,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -6032,7 +6120,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6044,7 +6132,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6057,7 +6145,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -6096,7 +6184,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6108,7 +6196,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6121,7 +6209,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -6181,7 +6269,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6193,7 +6281,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6206,7 +6294,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 type RotateCAResponse struct {
@@ -6217,7 +6305,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6229,7 +6317,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6242,7 +6330,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 type AutolockRequest struct {
@@ -6255,7 +6343,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6267,7 +6355,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6280,7 +6368,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -6306,7 +6394,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6318,7 +6406,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6331,7 +6419,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -6349,7 +6437,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6361,7 +6449,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6374,7 +6462,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 type UnlockKeyResponse struct {
@@ -6386,7 +6474,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6398,7 +6486,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6411,7 +6499,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -6434,7 +6522,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6446,7 +6534,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6459,7 +6547,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -6501,13 +6589,14 @@ type LoginRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	IdToken       string                 `protobuf:"bytes,1,opt,name=id_token,json=idToken,proto3" json:"id_token,omitempty"` // its nonce is the digest of the CSR's key: nobody else can use it
 	Csr           []byte                 `protobuf:"bytes,2,opt,name=csr,proto3" json:"csr,omitempty"`
+	LinkKey       string                 `protobuf:"bytes,3,opt,name=link_key,json=linkKey,proto3" json:"link_key,omitempty"` // of CreateLoginLink, instead of id_token
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6519,7 +6608,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6532,7 +6621,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -6549,6 +6638,13 @@ func (x *LoginRequest) GetCsr() []byte {
 	return nil
 }
 
+func (x *LoginRequest) GetLinkKey() string {
+	if x != nil {
+		return x.LinkKey
+	}
+	return ""
+}
+
 type GetLoginRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -6557,7 +6653,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6569,7 +6665,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6582,7 +6678,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 // LoginInfo is a context without credentials. It contains no secrets.
@@ -6599,7 +6695,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6611,7 +6707,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6624,7 +6720,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -6671,7 +6767,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6683,7 +6779,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6696,7 +6792,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -6714,7 +6810,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6726,7 +6822,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6739,7 +6835,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 type RenewOperatorRequest struct {
@@ -6751,7 +6847,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6763,7 +6859,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6776,7 +6872,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -6802,7 +6898,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6814,7 +6910,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6827,7 +6923,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -6887,7 +6983,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6899,7 +6995,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6912,7 +7008,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 type ListOperatorsResponse struct {
@@ -6924,7 +7020,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6936,7 +7032,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6949,7 +7045,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -6968,7 +7064,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6980,7 +7076,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6993,7 +7089,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -7011,7 +7107,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7023,7 +7119,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7036,7 +7132,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 type BackupRequest struct {
@@ -7047,7 +7143,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7059,7 +7155,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7072,7 +7168,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 type BackupChunk struct {
@@ -7084,7 +7180,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7096,7 +7192,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7109,7 +7205,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -7127,7 +7223,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7139,7 +7235,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7152,7 +7248,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 type ListRoutesResponse struct {
@@ -7164,7 +7260,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7176,7 +7272,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7189,7 +7285,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -7214,7 +7310,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7226,7 +7322,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7239,7 +7335,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -7301,7 +7397,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7313,7 +7409,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7326,7 +7422,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -7401,7 +7497,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7413,7 +7509,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7426,7 +7522,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -7444,7 +7540,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7456,7 +7552,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7469,7 +7565,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 type RenewRouteRequest struct {
@@ -7481,7 +7577,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7493,7 +7589,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7506,7 +7602,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -7524,7 +7620,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7536,7 +7632,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7549,7 +7645,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 type AuditRequest struct {
@@ -7562,7 +7658,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7574,7 +7670,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7587,7 +7683,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -7613,7 +7709,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7625,7 +7721,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7638,7 +7734,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -7655,13 +7751,15 @@ type PutWebhookRequest struct {
 	On            []string               `protobuf:"bytes,3,rep,name=on,proto3" json:"on,omitempty"`
 	Stack         string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`
 	Format        string                 `protobuf:"bytes,5,opt,name=format,proto3" json:"format,omitempty"` // empty: by the URL's host
+	Template      string                 `protobuf:"bytes,6,opt,name=template,proto3" json:"template,omitempty"`
+	Job           string                 `protobuf:"bytes,7,opt,name=job,proto3" json:"job,omitempty"` // id; instead of url
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7673,7 +7771,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7686,7 +7784,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -7724,6 +7822,20 @@ func (x *PutWebhookRequest) GetFormat() string {
 	return ""
 }
 
+func (x *PutWebhookRequest) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
+func (x *PutWebhookRequest) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
 type PutWebhookResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -7732,7 +7844,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7744,7 +7856,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7757,7 +7869,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 type ListWebhooksRequest struct {
@@ -7768,7 +7880,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7780,7 +7892,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7793,7 +7905,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 type ListWebhooksResponse struct {
@@ -7805,7 +7917,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7817,7 +7929,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7830,7 +7942,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -7849,7 +7961,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7861,7 +7973,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7874,7 +7986,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -7892,7 +8004,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7904,7 +8016,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7917,7 +8029,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 type TestWebhookRequest struct {
@@ -7929,7 +8041,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7941,7 +8053,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7954,7 +8066,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -7972,7 +8084,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7984,7 +8096,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7997,7 +8109,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 type GetRouteSettingsRequest struct {
@@ -8008,7 +8120,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8020,7 +8132,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8033,7 +8145,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -8047,7 +8159,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8059,7 +8171,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8072,7 +8184,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -8103,13 +8215,14 @@ type SetRouteSettingsRequest struct {
 	// How the cluster proves by DNS that names are its own; without server and exec: not any more. An empty key is
 	// unchanged, and isn't sealed here.
 	Dns           *DnsSettings `protobuf:"bytes,7,opt,name=dns,proto3" json:"dns,omitempty"`
+	Tracing       *Tracing     `protobuf:"bytes,8,opt,name=tracing,proto3" json:"tracing,omitempty"` // without a URL: off
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8121,7 +8234,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8134,7 +8247,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -8186,11 +8299,106 @@ func (x *SetRouteSettingsRequest) GetDns() *DnsSettings {
 	return nil
 }
 
+func (x *SetRouteSettingsRequest) GetTracing() *Tracing {
+	if x != nil {
+		return x.Tracing
+	}
+	return nil
+}
+
+type CreateLoginLinkRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Operator      string                 `protobuf:"bytes,1,opt,name=operator,proto3" json:"operator,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateLoginLinkRequest) Reset() {
+	*x = CreateLoginLinkRequest{}
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateLoginLinkRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateLoginLinkRequest) ProtoMessage() {}
+
+func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
+func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+}
+
+func (x *CreateLoginLinkRequest) GetOperator() string {
+	if x != nil {
+		return x.Operator
+	}
+	return ""
+}
+
+type CreateLoginLinkResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateLoginLinkResponse) Reset() {
+	*x = CreateLoginLinkResponse{}
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateLoginLinkResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateLoginLinkResponse) ProtoMessage() {}
+
+func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
+func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+}
+
+func (x *CreateLoginLinkResponse) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
 var File_engine_api_cluster_proto protoreflect.FileDescriptor
 
 const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x15engine/api/node.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\"\r\n" +
+	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\"\r\n" +
 	"\vInfoRequest\"\xcb\x02\n" +
 	"\fInfoResponse\x12*\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterR\acluster\x12\x16\n" +
@@ -8593,7 +8801,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\"\x14\n" +
 	"\x12ListSecretsRequest\"E\n" +
 	"\x13ListSecretsResponse\x12.\n" +
-	"\asecrets\x18\x01 \x03(\v2\x14.orch.v1.SecretValueR\asecrets\")\n" +
+	"\asecrets\x18\x01 \x03(\v2\x14.orch.v1.SecretValueR\asecrets\"+\n" +
+	"\x13GetRecipientRequest\x12\x14\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\"4\n" +
+	"\x14GetRecipientResponse\x12\x1c\n" +
+	"\trecipient\x18\x01 \x01(\tR\trecipient\")\n" +
 	"\x13RemoveSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x16\n" +
 	"\x14RemoveSecretResponse\"\x87\x01\n" +
@@ -8674,10 +8886,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x10\n" +
 	"\x03csr\x18\x03 \x01(\fR\x03csr\x12/\n" +
 	"\x05valid\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05valid\x12\x16\n" +
-	"\x06stacks\x18\x05 \x03(\tR\x06stacks\";\n" +
+	"\x06stacks\x18\x05 \x03(\tR\x06stacks\"V\n" +
 	"\fLoginRequest\x12\x19\n" +
 	"\bid_token\x18\x01 \x01(\tR\aidToken\x12\x10\n" +
-	"\x03csr\x18\x02 \x01(\fR\x03csr\"\x11\n" +
+	"\x03csr\x18\x02 \x01(\fR\x03csr\x12\x19\n" +
+	"\blink_key\x18\x03 \x01(\tR\alinkKey\"\x11\n" +
 	"\x0fGetLoginRequest\"\xc0\x01\n" +
 	"\tLoginInfo\x12\x1d\n" +
 	"\n" +
@@ -8740,13 +8953,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\">\n" +
 	"\rAuditResponse\x12-\n" +
-	"\aentries\x18\x01 \x03(\v2\x13.orch.v1.AuditEntryR\aentries\"w\n" +
+	"\aentries\x18\x01 \x03(\v2\x13.orch.v1.AuditEntryR\aentries\"\xa5\x01\n" +
 	"\x11PutWebhookRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x0e\n" +
 	"\x02on\x18\x03 \x03(\tR\x02on\x12\x14\n" +
 	"\x05stack\x18\x04 \x01(\tR\x05stack\x12\x16\n" +
-	"\x06format\x18\x05 \x01(\tR\x06format\"\x14\n" +
+	"\x06format\x18\x05 \x01(\tR\x06format\x12\x1a\n" +
+	"\btemplate\x18\x06 \x01(\tR\btemplate\x12\x10\n" +
+	"\x03job\x18\a \x01(\tR\x03job\"\x14\n" +
 	"\x12PutWebhookResponse\"\x15\n" +
 	"\x13ListWebhooksRequest\"D\n" +
 	"\x14ListWebhooksResponse\x12,\n" +
@@ -8760,7 +8975,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x17GetRouteSettingsRequest\"t\n" +
 	"\x13RouteSettingsStatus\x122\n" +
 	"\bsettings\x18\x01 \x01(\v2\x16.orch.v1.RouteSettingsR\bsettings\x12)\n" +
-	"\aissuers\x18\x02 \x03(\v2\x0f.orch.v1.IssuerR\aissuers\"\xdc\x02\n" +
+	"\aissuers\x18\x02 \x03(\v2\x0f.orch.v1.IssuerR\aissuers\"\x88\x03\n" +
 	"\x17SetRouteSettingsRequest\x12 \n" +
 	"\thttp_port\x18\x01 \x01(\rH\x00R\bhttpPort\x88\x01\x01\x12\"\n" +
 	"\n" +
@@ -8769,11 +8984,16 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x05email\x18\x04 \x01(\tH\x02R\x05email\x88\x01\x01\x12'\n" +
 	"\x0ftrusted_proxies\x18\x05 \x03(\tR\x0etrustedProxies\x12.\n" +
 	"\x13set_trusted_proxies\x18\x06 \x01(\bR\x11setTrustedProxies\x12&\n" +
-	"\x03dns\x18\a \x01(\v2\x14.orch.v1.DnsSettingsR\x03dnsB\f\n" +
+	"\x03dns\x18\a \x01(\v2\x14.orch.v1.DnsSettingsR\x03dns\x12*\n" +
+	"\atracing\x18\b \x01(\v2\x10.orch.v1.TracingR\atracingB\f\n" +
 	"\n" +
 	"_http_portB\r\n" +
 	"\v_https_portB\b\n" +
-	"\x06_email2\xd3$\n" +
+	"\x06_email\"4\n" +
+	"\x16CreateLoginLinkRequest\x12\x1a\n" +
+	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
+	"\x17CreateLoginLinkResponse\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\xf6%\n" +
 	"\x0eClusterService\x123\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\x123\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\x126\n" +
@@ -8817,6 +9037,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\tPutSecret\x12\x19.orch.v1.PutSecretRequest\x1a\x1a.orch.v1.PutSecretResponse\x12H\n" +
 	"\vListSecrets\x12\x1b.orch.v1.ListSecretsRequest\x1a\x1c.orch.v1.ListSecretsResponse\x12K\n" +
 	"\fRemoveSecret\x12\x1c.orch.v1.RemoveSecretRequest\x1a\x1d.orch.v1.RemoveSecretResponse\x12K\n" +
+	"\fGetRecipient\x12\x1c.orch.v1.GetRecipientRequest\x1a\x1d.orch.v1.GetRecipientResponse\x12K\n" +
 	"\fRotateSecret\x12\x1c.orch.v1.RotateSecretRequest\x1a\x1d.orch.v1.RotateSecretResponse\x12E\n" +
 	"\n" +
 	"ListRoutes\x12\x1a.orch.v1.ListRoutesRequest\x1a\x1b.orch.v1.ListRoutesResponse\x12E\n" +
@@ -8850,7 +9071,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\rRenewOperator\x12\x1d.orch.v1.RenewOperatorRequest\x1a\x1c.orch.v1.OperatorCredentials\x12<\n" +
 	"\x05Login\x12\x15.orch.v1.LoginRequest\x1a\x1c.orch.v1.OperatorCredentials\x128\n" +
 	"\bGetLogin\x12\x18.orch.v1.GetLoginRequest\x1a\x12.orch.v1.LoginInfo\x12?\n" +
-	"\bSetLogin\x12\x18.orch.v1.SetLoginRequest\x1a\x19.orch.v1.SetLoginResponse\x128\n" +
+	"\bSetLogin\x12\x18.orch.v1.SetLoginRequest\x1a\x19.orch.v1.SetLoginResponse\x12T\n" +
+	"\x0fCreateLoginLink\x12\x1f.orch.v1.CreateLoginLinkRequest\x1a .orch.v1.CreateLoginLinkResponse\x128\n" +
 	"\x06Backup\x12\x16.orch.v1.BackupRequest\x1a\x14.orch.v1.BackupChunk0\x01B\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
@@ -8865,7 +9087,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 150)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 154)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),             // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),            // 1: orch.v1.InfoResponse
@@ -8950,358 +9172,368 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*PutSecretResponse)(nil),       // 80: orch.v1.PutSecretResponse
 	(*ListSecretsRequest)(nil),      // 81: orch.v1.ListSecretsRequest
 	(*ListSecretsResponse)(nil),     // 82: orch.v1.ListSecretsResponse
-	(*RemoveSecretRequest)(nil),     // 83: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),    // 84: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),     // 85: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),    // 86: orch.v1.RotateSecretResponse
-	(*InspectNodeRequest)(nil),      // 87: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),     // 88: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),       // 89: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),      // 90: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),       // 91: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),      // 92: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),        // 93: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),       // 94: orch.v1.RebalanceResponse
-	(*Move)(nil),                    // 95: orch.v1.Move
-	(*CreateTokenRequest)(nil),      // 96: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),     // 97: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),            // 98: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),         // 99: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),        // 100: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),         // 101: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),        // 102: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),        // 103: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),       // 104: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),      // 105: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),            // 106: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),         // 107: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),               // 108: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),         // 109: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),        // 110: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),    // 111: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),     // 112: orch.v1.OperatorCredentials
-	(*ListOperatorsRequest)(nil),    // 113: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),   // 114: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),   // 115: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),  // 116: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),           // 117: orch.v1.BackupRequest
-	(*BackupChunk)(nil),             // 118: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),       // 119: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),      // 120: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),             // 121: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),       // 122: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),       // 123: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),      // 124: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),       // 125: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),      // 126: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),            // 127: orch.v1.AuditRequest
-	(*AuditResponse)(nil),           // 128: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),       // 129: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),      // 130: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),     // 131: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),    // 132: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),    // 133: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),   // 134: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),      // 135: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),     // 136: orch.v1.TestWebhookResponse
-	(*GetRouteSettingsRequest)(nil), // 137: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),     // 138: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil), // 139: orch.v1.SetRouteSettingsRequest
-	nil,                             // 140: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                             // 141: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                             // 142: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                             // 143: orch.v1.GetUsageResponse.NodesEntry
-	nil,                             // 144: orch.v1.GetUsageResponse.SilentEntry
-	nil,                             // 145: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                             // 146: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                             // 147: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                             // 148: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                             // 149: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                 // 150: orch.v1.Cluster
-	(*timestamppb.Timestamp)(nil),   // 151: google.protobuf.Timestamp
-	(*Bundle)(nil),                  // 152: orch.v1.Bundle
-	(*GivenSecret)(nil),             // 153: orch.v1.GivenSecret
-	(*StackSpec)(nil),               // 154: orch.v1.StackSpec
-	(*Op)(nil),                      // 155: orch.v1.Op
-	(*durationpb.Duration)(nil),     // 156: google.protobuf.Duration
-	(*Rollout)(nil),                 // 157: orch.v1.Rollout
-	(*PortSpec)(nil),                // 158: orch.v1.PortSpec
-	(*Release)(nil),                 // 159: orch.v1.Release
-	(*Task)(nil),                    // 160: orch.v1.Task
-	(*Node)(nil),                    // 161: orch.v1.Node
-	(*Network)(nil),                 // 162: orch.v1.Network
-	(*Finding)(nil),                 // 163: orch.v1.Finding
-	(*Service)(nil),                 // 164: orch.v1.Service
-	(*Slot)(nil),                    // 165: orch.v1.Slot
-	(*JobPolicy)(nil),               // 166: orch.v1.JobPolicy
-	(*JobRun)(nil),                  // 167: orch.v1.JobRun
-	(*LogFilter)(nil),               // 168: orch.v1.LogFilter
-	(*ConfigSpec)(nil),              // 169: orch.v1.ConfigSpec
-	(*SecretValue)(nil),             // 170: orch.v1.SecretValue
-	(*Peer)(nil),                    // 171: orch.v1.Peer
-	(*LoginSettings)(nil),           // 172: orch.v1.LoginSettings
-	(*Operator)(nil),                // 173: orch.v1.Operator
-	(*RouteSpec)(nil),               // 174: orch.v1.RouteSpec
-	(*AuditEntry)(nil),              // 175: orch.v1.AuditEntry
-	(*Webhook)(nil),                 // 176: orch.v1.Webhook
-	(*RouteSettings)(nil),           // 177: orch.v1.RouteSettings
-	(*Issuer)(nil),                  // 178: orch.v1.Issuer
-	(*AcmeDirectory)(nil),           // 179: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),             // 180: orch.v1.DnsSettings
-	(*NodeUsage)(nil),               // 181: orch.v1.NodeUsage
-	(*TunnelFrame)(nil),             // 182: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),       // 183: orch.v1.OpenTunnelRequest
-	(*LogBatch)(nil),                // 184: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),      // 185: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),              // 186: orch.v1.Membership
+	(*GetRecipientRequest)(nil),     // 83: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),    // 84: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),     // 85: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),    // 86: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),     // 87: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),    // 88: orch.v1.RotateSecretResponse
+	(*InspectNodeRequest)(nil),      // 89: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),     // 90: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),       // 91: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),      // 92: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),       // 93: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),      // 94: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),        // 95: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),       // 96: orch.v1.RebalanceResponse
+	(*Move)(nil),                    // 97: orch.v1.Move
+	(*CreateTokenRequest)(nil),      // 98: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),     // 99: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),            // 100: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),         // 101: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),        // 102: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),         // 103: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),        // 104: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),        // 105: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),       // 106: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),      // 107: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),            // 108: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),         // 109: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),               // 110: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),         // 111: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),        // 112: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),    // 113: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),     // 114: orch.v1.OperatorCredentials
+	(*ListOperatorsRequest)(nil),    // 115: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),   // 116: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),   // 117: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),  // 118: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),           // 119: orch.v1.BackupRequest
+	(*BackupChunk)(nil),             // 120: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),       // 121: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),      // 122: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),             // 123: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),       // 124: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),       // 125: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),      // 126: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),       // 127: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),      // 128: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),            // 129: orch.v1.AuditRequest
+	(*AuditResponse)(nil),           // 130: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),       // 131: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),      // 132: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),     // 133: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),    // 134: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),    // 135: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),   // 136: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),      // 137: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),     // 138: orch.v1.TestWebhookResponse
+	(*GetRouteSettingsRequest)(nil), // 139: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),     // 140: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil), // 141: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),  // 142: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil), // 143: orch.v1.CreateLoginLinkResponse
+	nil,                             // 144: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                             // 145: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                             // 146: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                             // 147: orch.v1.GetUsageResponse.NodesEntry
+	nil,                             // 148: orch.v1.GetUsageResponse.SilentEntry
+	nil,                             // 149: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                             // 150: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                             // 151: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                             // 152: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                             // 153: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                 // 154: orch.v1.Cluster
+	(*timestamppb.Timestamp)(nil),   // 155: google.protobuf.Timestamp
+	(*Bundle)(nil),                  // 156: orch.v1.Bundle
+	(*GivenSecret)(nil),             // 157: orch.v1.GivenSecret
+	(*StackSpec)(nil),               // 158: orch.v1.StackSpec
+	(*Op)(nil),                      // 159: orch.v1.Op
+	(*durationpb.Duration)(nil),     // 160: google.protobuf.Duration
+	(*Rollout)(nil),                 // 161: orch.v1.Rollout
+	(*PortSpec)(nil),                // 162: orch.v1.PortSpec
+	(*Release)(nil),                 // 163: orch.v1.Release
+	(*Task)(nil),                    // 164: orch.v1.Task
+	(*Node)(nil),                    // 165: orch.v1.Node
+	(*Network)(nil),                 // 166: orch.v1.Network
+	(*Finding)(nil),                 // 167: orch.v1.Finding
+	(*Service)(nil),                 // 168: orch.v1.Service
+	(*Slot)(nil),                    // 169: orch.v1.Slot
+	(*JobPolicy)(nil),               // 170: orch.v1.JobPolicy
+	(*JobRun)(nil),                  // 171: orch.v1.JobRun
+	(*LogFilter)(nil),               // 172: orch.v1.LogFilter
+	(*ConfigSpec)(nil),              // 173: orch.v1.ConfigSpec
+	(*SecretValue)(nil),             // 174: orch.v1.SecretValue
+	(*Peer)(nil),                    // 175: orch.v1.Peer
+	(*LoginSettings)(nil),           // 176: orch.v1.LoginSettings
+	(*Operator)(nil),                // 177: orch.v1.Operator
+	(*RouteSpec)(nil),               // 178: orch.v1.RouteSpec
+	(*AuditEntry)(nil),              // 179: orch.v1.AuditEntry
+	(*Webhook)(nil),                 // 180: orch.v1.Webhook
+	(*RouteSettings)(nil),           // 181: orch.v1.RouteSettings
+	(*Issuer)(nil),                  // 182: orch.v1.Issuer
+	(*AcmeDirectory)(nil),           // 183: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),             // 184: orch.v1.DnsSettings
+	(*Tracing)(nil),                 // 185: orch.v1.Tracing
+	(*NodeUsage)(nil),               // 186: orch.v1.NodeUsage
+	(*TunnelFrame)(nil),             // 187: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),       // 188: orch.v1.OpenTunnelRequest
+	(*LogBatch)(nil),                // 189: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),      // 190: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),              // 191: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	150, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	154, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	151, // 2: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	152, // 3: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	153, // 4: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	155, // 2: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	156, // 3: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	157, // 4: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
 	5,   // 5: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
 	8,   // 6: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	154, // 7: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	158, // 7: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	6,   // 8: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	7,   // 9: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	12,  // 10: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
-	155, // 11: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	156, // 12: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	159, // 11: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	160, // 12: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
 	9,   // 13: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	152, // 14: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	156, // 14: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	12,  // 15: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	153, // 16: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	157, // 16: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
 	8,   // 17: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	12,  // 18: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	15,  // 19: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	157, // 20: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	158, // 21: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	151, // 22: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	151, // 23: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	151, // 24: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	161, // 20: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	162, // 21: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	155, // 22: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	155, // 23: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	155, // 24: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
 	14,  // 25: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	159, // 26: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	160, // 27: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	140, // 28: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	141, // 29: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	163, // 26: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	164, // 27: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	144, // 28: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	145, // 29: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
 	14,  // 30: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	161, // 31: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	142, // 32: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	143, // 33: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	144, // 34: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	165, // 31: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	146, // 32: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	147, // 33: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	148, // 34: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
 	32,  // 35: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	162, // 36: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	166, // 36: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
 	33,  // 37: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
 	33,  // 38: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	163, // 39: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	167, // 39: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
 	38,  // 40: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	145, // 41: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	164, // 42: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	149, // 41: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	168, // 42: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
 	15,  // 43: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	165, // 44: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	160, // 45: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	157, // 46: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	146, // 47: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	169, // 44: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	164, // 45: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	161, // 46: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	150, // 47: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
 	54,  // 48: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	166, // 49: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	167, // 50: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	167, // 51: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	151, // 52: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	167, // 53: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	157, // 54: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	170, // 49: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	171, // 50: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	171, // 51: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	155, // 52: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	171, // 53: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	161, // 54: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
 	15,  // 55: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	151, // 56: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	151, // 57: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	155, // 56: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	155, // 57: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
 	61,  // 58: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
 	62,  // 59: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	151, // 60: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	168, // 61: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	155, // 60: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	172, // 61: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
 	7,   // 62: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	156, // 63: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	160, // 63: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
 	15,  // 64: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
 	68,  // 65: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
 	69,  // 66: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	160, // 67: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	147, // 68: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	164, // 67: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	151, // 68: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
 	70,  // 69: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	152, // 70: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	156, // 70: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
 	75,  // 71: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	169, // 72: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	151, // 73: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	173, // 72: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	155, // 73: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
 	9,   // 74: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	151, // 75: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	170, // 76: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	155, // 75: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	174, // 76: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
 	11,  // 77: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	161, // 78: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	160, // 79: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	165, // 78: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	164, // 79: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
 	2,   // 80: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	148, // 81: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	161, // 82: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	95,  // 83: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	156, // 84: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	171, // 85: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	151, // 86: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	149, // 87: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	156, // 88: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	171, // 89: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	172, // 90: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	172, // 91: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	171, // 92: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	173, // 93: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	121, // 94: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	174, // 95: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	122, // 96: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	151, // 97: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	151, // 98: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	151, // 99: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	175, // 100: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	176, // 101: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	177, // 102: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	178, // 103: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	179, // 104: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	180, // 105: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	181, // 106: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 107: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 108: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	10,  // 109: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	13,  // 110: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	16,  // 111: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	18,  // 112: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	20,  // 113: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	22,  // 114: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	24,  // 115: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	26,  // 116: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	28,  // 117: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	30,  // 118: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	34,  // 119: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	36,  // 120: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	39,  // 121: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	41,  // 122: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	66,  // 123: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	71,  // 124: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	73,  // 125: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	43,  // 126: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	45,  // 127: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	46,  // 128: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	76,  // 129: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	47,  // 130: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	48,  // 131: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	49,  // 132: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	50,  // 133: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	52,  // 134: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	55,  // 135: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	57,  // 136: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	59,  // 137: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	63,  // 138: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	77,  // 139: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	182, // 140: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	183, // 141: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	79,  // 142: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	81,  // 143: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	83,  // 144: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	85,  // 145: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	119, // 146: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	123, // 147: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	125, // 148: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	127, // 149: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	129, // 150: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	131, // 151: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	133, // 152: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	135, // 153: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	137, // 154: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	139, // 155: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	87,  // 156: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	89,  // 157: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	64,  // 158: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	91,  // 159: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	93,  // 160: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	96,  // 161: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	98,  // 162: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	99,  // 163: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	101, // 164: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	103, // 165: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	105, // 166: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	113, // 167: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	115, // 168: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	111, // 169: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	106, // 170: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	107, // 171: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	109, // 172: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	117, // 173: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 174: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 175: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	11,  // 176: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	14,  // 177: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	17,  // 178: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	19,  // 179: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	21,  // 180: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	23,  // 181: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	25,  // 182: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	27,  // 183: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	29,  // 184: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	31,  // 185: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	35,  // 186: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	37,  // 187: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	40,  // 188: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	42,  // 189: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	67,  // 190: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	72,  // 191: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	74,  // 192: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	44,  // 193: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	11,  // 194: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	11,  // 195: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	11,  // 196: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	11,  // 197: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	11,  // 198: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	11,  // 199: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	51,  // 200: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	53,  // 201: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	56,  // 202: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	58,  // 203: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	60,  // 204: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	184, // 205: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	78,  // 206: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	182, // 207: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	185, // 208: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	80,  // 209: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	82,  // 210: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	84,  // 211: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	86,  // 212: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	120, // 213: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	124, // 214: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	126, // 215: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	128, // 216: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	130, // 217: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	132, // 218: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	134, // 219: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	136, // 220: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	138, // 221: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	138, // 222: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	88,  // 223: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	90,  // 224: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	65,  // 225: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	92,  // 226: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	94,  // 227: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	97,  // 228: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	186, // 229: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	100, // 230: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	102, // 231: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	104, // 232: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	112, // 233: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	114, // 234: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	116, // 235: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	112, // 236: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	112, // 237: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	108, // 238: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	110, // 239: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	118, // 240: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	174, // [174:241] is the sub-list for method output_type
-	107, // [107:174] is the sub-list for method input_type
-	107, // [107:107] is the sub-list for extension type_name
-	107, // [107:107] is the sub-list for extension extendee
-	0,   // [0:107] is the sub-list for field type_name
+	152, // 81: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	165, // 82: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	97,  // 83: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	160, // 84: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	175, // 85: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	155, // 86: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	153, // 87: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	160, // 88: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	175, // 89: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	176, // 90: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	176, // 91: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	175, // 92: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	177, // 93: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	123, // 94: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	178, // 95: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	124, // 96: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	155, // 97: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	155, // 98: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	155, // 99: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	179, // 100: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	180, // 101: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	181, // 102: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	182, // 103: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	183, // 104: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	184, // 105: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	185, // 106: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	186, // 107: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 108: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 109: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	10,  // 110: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	13,  // 111: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	16,  // 112: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	18,  // 113: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	20,  // 114: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	22,  // 115: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	24,  // 116: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	26,  // 117: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	28,  // 118: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	30,  // 119: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	34,  // 120: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	36,  // 121: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	39,  // 122: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	41,  // 123: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	66,  // 124: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	71,  // 125: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	73,  // 126: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	43,  // 127: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	45,  // 128: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	46,  // 129: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	76,  // 130: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	47,  // 131: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	48,  // 132: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	49,  // 133: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	50,  // 134: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	52,  // 135: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	55,  // 136: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	57,  // 137: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	59,  // 138: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	63,  // 139: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	77,  // 140: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	187, // 141: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	188, // 142: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	79,  // 143: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	81,  // 144: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	85,  // 145: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	83,  // 146: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	87,  // 147: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	121, // 148: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	125, // 149: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	127, // 150: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	129, // 151: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	131, // 152: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	133, // 153: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	135, // 154: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	137, // 155: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	139, // 156: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	141, // 157: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	89,  // 158: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	91,  // 159: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	64,  // 160: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	93,  // 161: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	95,  // 162: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	98,  // 163: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	100, // 164: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	101, // 165: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	103, // 166: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	105, // 167: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	107, // 168: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	115, // 169: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	117, // 170: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	113, // 171: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	108, // 172: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	109, // 173: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	111, // 174: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	142, // 175: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	119, // 176: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 177: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 178: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	11,  // 179: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	14,  // 180: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	17,  // 181: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	19,  // 182: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	21,  // 183: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	23,  // 184: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	25,  // 185: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	27,  // 186: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	29,  // 187: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	31,  // 188: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	35,  // 189: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	37,  // 190: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	40,  // 191: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	42,  // 192: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	67,  // 193: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	72,  // 194: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	74,  // 195: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	44,  // 196: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	11,  // 197: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	11,  // 198: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	11,  // 199: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	11,  // 200: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	11,  // 201: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	11,  // 202: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	51,  // 203: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	53,  // 204: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	56,  // 205: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	58,  // 206: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	60,  // 207: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	189, // 208: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	78,  // 209: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	187, // 210: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	190, // 211: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	80,  // 212: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	82,  // 213: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	86,  // 214: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	84,  // 215: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	88,  // 216: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	122, // 217: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	126, // 218: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	128, // 219: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	130, // 220: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	132, // 221: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	134, // 222: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	136, // 223: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	138, // 224: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	140, // 225: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	140, // 226: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	90,  // 227: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	92,  // 228: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	65,  // 229: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	94,  // 230: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	96,  // 231: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	99,  // 232: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	191, // 233: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	102, // 234: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	104, // 235: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	106, // 236: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	114, // 237: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	116, // 238: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	118, // 239: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	114, // 240: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	114, // 241: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	110, // 242: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	112, // 243: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	143, // 244: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	120, // 245: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	177, // [177:246] is the sub-list for method output_type
+	108, // [108:177] is the sub-list for method input_type
+	108, // [108:108] is the sub-list for extension type_name
+	108, // [108:108] is the sub-list for extension extendee
+	0,   // [0:108] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -9311,17 +9543,18 @@ func file_engine_api_cluster_proto_init() {
 	}
 	file_engine_api_agent_proto_init()
 	file_engine_api_node_proto_init()
+	file_engine_api_ingress_proto_init()
 	file_engine_api_spec_proto_init()
 	file_engine_api_state_proto_init()
 	file_engine_api_tunnel_proto_init()
-	file_engine_api_cluster_proto_msgTypes[139].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[141].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   150,
+			NumMessages:   154,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -59,6 +59,7 @@ type Command struct {
 	//	*Command_Audited
 	//	*Command_SetAlert
 	//	*Command_PutLogin
+	//	*Command_AddOperatorKey
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -365,6 +366,15 @@ func (x *Command) GetPutLogin() *LoginSettings {
 	return nil
 }
 
+func (x *Command) GetAddOperatorKey() *AddOperatorKey {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_AddOperatorKey); ok {
+			return x.AddOperatorKey
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -477,6 +487,10 @@ type Command_PutLogin struct {
 	PutLogin *LoginSettings `protobuf:"bytes,36,opt,name=put_login,json=putLogin,proto3,oneof"` // without an issuer: nobody can log in any more
 }
 
+type Command_AddOperatorKey struct {
+	AddOperatorKey *AddOperatorKey `protobuf:"bytes,37,opt,name=add_operator_key,json=addOperatorKey,proto3,oneof"`
+}
+
 func (*Command_PutCluster) isCommand_Kind() {}
 
 func (*Command_PutNode) isCommand_Kind() {}
@@ -530,6 +544,8 @@ func (*Command_Audited) isCommand_Kind() {}
 func (*Command_SetAlert) isCommand_Kind() {}
 
 func (*Command_PutLogin) isCommand_Kind() {}
+
+func (*Command_AddOperatorKey) isCommand_Kind() {}
 
 // SetAlert raises an alert of a service, or ends it.
 type SetAlert struct {
@@ -937,6 +953,67 @@ func (x *Certify) GetIssuer() *Issuer {
 	return nil
 }
 
+// AddOperatorKey adds the key of a further login to an operator, unless that was removed or has another key by now.
+type AddOperatorKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	KeyDigest     string                 `protobuf:"bytes,2,opt,name=key_digest,json=keyDigest,proto3" json:"key_digest,omitempty"` // expected
+	OtherKey      string                 `protobuf:"bytes,3,opt,name=other_key,json=otherKey,proto3" json:"other_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddOperatorKey) Reset() {
+	*x = AddOperatorKey{}
+	mi := &file_engine_api_command_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddOperatorKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddOperatorKey) ProtoMessage() {}
+
+func (x *AddOperatorKey) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_command_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddOperatorKey.ProtoReflect.Descriptor instead.
+func (*AddOperatorKey) Descriptor() ([]byte, []int) {
+	return file_engine_api_command_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *AddOperatorKey) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AddOperatorKey) GetKeyDigest() string {
+	if x != nil {
+		return x.KeyDigest
+	}
+	return ""
+}
+
+func (x *AddOperatorKey) GetOtherKey() string {
+	if x != nil {
+		return x.OtherKey
+	}
+	return ""
+}
+
 type RemoveOperator struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -946,7 +1023,7 @@ type RemoveOperator struct {
 
 func (x *RemoveOperator) Reset() {
 	*x = RemoveOperator{}
-	mi := &file_engine_api_command_proto_msgTypes[8]
+	mi := &file_engine_api_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1035,7 @@ func (x *RemoveOperator) String() string {
 func (*RemoveOperator) ProtoMessage() {}
 
 func (x *RemoveOperator) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[8]
+	mi := &file_engine_api_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1048,7 @@ func (x *RemoveOperator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOperator.ProtoReflect.Descriptor instead.
 func (*RemoveOperator) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RemoveOperator) GetName() string {
@@ -993,7 +1070,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_engine_api_command_proto_msgTypes[9]
+	mi := &file_engine_api_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1005,7 +1082,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[9]
+	mi := &file_engine_api_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1018,7 +1095,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1045,7 +1122,7 @@ type Reports struct {
 
 func (x *Reports) Reset() {
 	*x = Reports{}
-	mi := &file_engine_api_command_proto_msgTypes[10]
+	mi := &file_engine_api_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1057,7 +1134,7 @@ func (x *Reports) String() string {
 func (*Reports) ProtoMessage() {}
 
 func (x *Reports) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[10]
+	mi := &file_engine_api_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1070,7 +1147,7 @@ func (x *Reports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reports.ProtoReflect.Descriptor instead.
 func (*Reports) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Reports) GetReports() []*ReportStatus {
@@ -1098,7 +1175,7 @@ type SetNode struct {
 
 func (x *SetNode) Reset() {
 	*x = SetNode{}
-	mi := &file_engine_api_command_proto_msgTypes[11]
+	mi := &file_engine_api_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1110,7 +1187,7 @@ func (x *SetNode) String() string {
 func (*SetNode) ProtoMessage() {}
 
 func (x *SetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[11]
+	mi := &file_engine_api_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1123,7 +1200,7 @@ func (x *SetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNode.ProtoReflect.Descriptor instead.
 func (*SetNode) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SetNode) GetId() string {
@@ -1204,7 +1281,7 @@ type PutRelease struct {
 
 func (x *PutRelease) Reset() {
 	*x = PutRelease{}
-	mi := &file_engine_api_command_proto_msgTypes[12]
+	mi := &file_engine_api_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1293,7 @@ func (x *PutRelease) String() string {
 func (*PutRelease) ProtoMessage() {}
 
 func (x *PutRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[12]
+	mi := &file_engine_api_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1306,7 @@ func (x *PutRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRelease.ProtoReflect.Descriptor instead.
 func (*PutRelease) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PutRelease) GetRelease() *Release {
@@ -1285,7 +1362,7 @@ type SetStack struct {
 
 func (x *SetStack) Reset() {
 	*x = SetStack{}
-	mi := &file_engine_api_command_proto_msgTypes[13]
+	mi := &file_engine_api_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1297,7 +1374,7 @@ func (x *SetStack) String() string {
 func (*SetStack) ProtoMessage() {}
 
 func (x *SetStack) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[13]
+	mi := &file_engine_api_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1310,7 +1387,7 @@ func (x *SetStack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStack.ProtoReflect.Descriptor instead.
 func (*SetStack) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SetStack) GetName() string {
@@ -1346,7 +1423,7 @@ type Changes struct {
 
 func (x *Changes) Reset() {
 	*x = Changes{}
-	mi := &file_engine_api_command_proto_msgTypes[14]
+	mi := &file_engine_api_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1435,7 @@ func (x *Changes) String() string {
 func (*Changes) ProtoMessage() {}
 
 func (x *Changes) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[14]
+	mi := &file_engine_api_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1448,7 @@ func (x *Changes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changes.ProtoReflect.Descriptor instead.
 func (*Changes) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Changes) GetPutSlots() []*Slot {
@@ -1460,13 +1537,14 @@ type TaskChange struct {
 	Unreachable   bool                   `protobuf:"varint,11,opt,name=unreachable,proto3" json:"unreachable,omitempty"` // its node has been down for too long
 	Reachable     bool                   `protobuf:"varint,12,opt,name=reachable,proto3" json:"reachable,omitempty"`     // its node is back
 	Hold          string                 `protobuf:"bytes,13,opt,name=hold,proto3" json:"hold,omitempty"`                // if set, the reason to start it only after its predecessor has stopped
+	Revision      *Revision              `protobuf:"bytes,14,opt,name=revision,proto3" json:"revision,omitempty"`        // if set, the one to reload
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskChange) Reset() {
 	*x = TaskChange{}
-	mi := &file_engine_api_command_proto_msgTypes[15]
+	mi := &file_engine_api_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1556,7 @@ func (x *TaskChange) String() string {
 func (*TaskChange) ProtoMessage() {}
 
 func (x *TaskChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[15]
+	mi := &file_engine_api_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1569,7 @@ func (x *TaskChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskChange.ProtoReflect.Descriptor instead.
 func (*TaskChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TaskChange) GetId() string {
@@ -1585,6 +1663,13 @@ func (x *TaskChange) GetHold() string {
 	return ""
 }
 
+func (x *TaskChange) GetRevision() *Revision {
+	if x != nil {
+		return x.Revision
+	}
+	return nil
+}
+
 // ServiceChange changes a service's fields that the control loop writes.
 type ServiceChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1596,7 +1681,7 @@ type ServiceChange struct {
 
 func (x *ServiceChange) Reset() {
 	*x = ServiceChange{}
-	mi := &file_engine_api_command_proto_msgTypes[16]
+	mi := &file_engine_api_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1693,7 @@ func (x *ServiceChange) String() string {
 func (*ServiceChange) ProtoMessage() {}
 
 func (x *ServiceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[16]
+	mi := &file_engine_api_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1706,7 @@ func (x *ServiceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceChange.ProtoReflect.Descriptor instead.
 func (*ServiceChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ServiceChange) GetId() string {
@@ -1660,7 +1745,7 @@ type RolloutAdvance struct {
 
 func (x *RolloutAdvance) Reset() {
 	*x = RolloutAdvance{}
-	mi := &file_engine_api_command_proto_msgTypes[17]
+	mi := &file_engine_api_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1672,7 +1757,7 @@ func (x *RolloutAdvance) String() string {
 func (*RolloutAdvance) ProtoMessage() {}
 
 func (x *RolloutAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[17]
+	mi := &file_engine_api_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1685,7 +1770,7 @@ func (x *RolloutAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutAdvance.ProtoReflect.Descriptor instead.
 func (*RolloutAdvance) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RolloutAdvance) GetId() string {
@@ -1788,7 +1873,7 @@ type ReleaseChange struct {
 
 func (x *ReleaseChange) Reset() {
 	*x = ReleaseChange{}
-	mi := &file_engine_api_command_proto_msgTypes[18]
+	mi := &file_engine_api_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1800,7 +1885,7 @@ func (x *ReleaseChange) String() string {
 func (*ReleaseChange) ProtoMessage() {}
 
 func (x *ReleaseChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[18]
+	mi := &file_engine_api_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1813,7 +1898,7 @@ func (x *ReleaseChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseChange.ProtoReflect.Descriptor instead.
 func (*ReleaseChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReleaseChange) GetStack() string {
@@ -1867,7 +1952,7 @@ type RemoveSecret struct {
 
 func (x *RemoveSecret) Reset() {
 	*x = RemoveSecret{}
-	mi := &file_engine_api_command_proto_msgTypes[19]
+	mi := &file_engine_api_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1879,7 +1964,7 @@ func (x *RemoveSecret) String() string {
 func (*RemoveSecret) ProtoMessage() {}
 
 func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[19]
+	mi := &file_engine_api_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1892,7 +1977,7 @@ func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecret.ProtoReflect.Descriptor instead.
 func (*RemoveSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemoveSecret) GetId() string {
@@ -1915,7 +2000,7 @@ type StartRun struct {
 
 func (x *StartRun) Reset() {
 	*x = StartRun{}
-	mi := &file_engine_api_command_proto_msgTypes[20]
+	mi := &file_engine_api_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2012,7 @@ func (x *StartRun) String() string {
 func (*StartRun) ProtoMessage() {}
 
 func (x *StartRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[20]
+	mi := &file_engine_api_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2025,7 @@ func (x *StartRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRun.ProtoReflect.Descriptor instead.
 func (*StartRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StartRun) GetServiceId() string {
@@ -1975,7 +2060,7 @@ type CancelRun struct {
 
 func (x *CancelRun) Reset() {
 	*x = CancelRun{}
-	mi := &file_engine_api_command_proto_msgTypes[21]
+	mi := &file_engine_api_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1987,7 +2072,7 @@ func (x *CancelRun) String() string {
 func (*CancelRun) ProtoMessage() {}
 
 func (x *CancelRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[21]
+	mi := &file_engine_api_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2000,7 +2085,7 @@ func (x *CancelRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRun.ProtoReflect.Descriptor instead.
 func (*CancelRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CancelRun) GetServiceId() string {
@@ -2028,7 +2113,7 @@ type SignalRollout struct {
 
 func (x *SignalRollout) Reset() {
 	*x = SignalRollout{}
-	mi := &file_engine_api_command_proto_msgTypes[22]
+	mi := &file_engine_api_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2125,7 @@ func (x *SignalRollout) String() string {
 func (*SignalRollout) ProtoMessage() {}
 
 func (x *SignalRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[22]
+	mi := &file_engine_api_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2138,7 @@ func (x *SignalRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRollout.ProtoReflect.Descriptor instead.
 func (*SignalRollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SignalRollout) GetServiceId() string {
@@ -2088,7 +2173,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_engine_api_command_proto_msgTypes[23]
+	mi := &file_engine_api_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2100,7 +2185,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[23]
+	mi := &file_engine_api_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2113,7 +2198,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SnapshotHeader) GetFormat() uint32 {
@@ -2162,7 +2247,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_engine_api_command_proto_msgTypes[24]
+	mi := &file_engine_api_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2174,7 +2259,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[24]
+	mi := &file_engine_api_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2187,7 +2272,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Record) GetRow() isRecord_Row {
@@ -2505,7 +2590,7 @@ var File_engine_api_command_proto protoreflect.FileDescriptor
 
 const file_engine_api_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\"\xd3\f\n" +
+	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\"\x98\r\n" +
 	"\aCommand\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12)\n" +
@@ -2544,7 +2629,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\fmark_webhook\x18! \x01(\v2\x14.orch.v1.MarkWebhookH\x00R\vmarkWebhook\x12,\n" +
 	"\aaudited\x18\" \x01(\v2\x10.orch.v1.AuditedH\x00R\aaudited\x120\n" +
 	"\tset_alert\x18# \x01(\v2\x11.orch.v1.SetAlertH\x00R\bsetAlert\x125\n" +
-	"\tput_login\x18$ \x01(\v2\x16.orch.v1.LoginSettingsH\x00R\bputLoginB\x06\n" +
+	"\tput_login\x18$ \x01(\v2\x16.orch.v1.LoginSettingsH\x00R\bputLogin\x12C\n" +
+	"\x10add_operator_key\x18% \x01(\v2\x17.orch.v1.AddOperatorKeyH\x00R\x0eaddOperatorKeyB\x06\n" +
 	"\x04kind\"e\n" +
 	"\bSetAlert\x12\x1d\n" +
 	"\n" +
@@ -2575,7 +2661,12 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\aCertify\x126\n" +
 	"\vcertificate\x18\x01 \x01(\v2\x14.orch.v1.CertificateR\vcertificate\x12\x16\n" +
 	"\x06remove\x18\x02 \x01(\bR\x06remove\x12'\n" +
-	"\x06issuer\x18\x03 \x01(\v2\x0f.orch.v1.IssuerR\x06issuer\"$\n" +
+	"\x06issuer\x18\x03 \x01(\v2\x0f.orch.v1.IssuerR\x06issuer\"`\n" +
+	"\x0eAddOperatorKey\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"key_digest\x18\x02 \x01(\tR\tkeyDigest\x12\x1b\n" +
+	"\tother_key\x18\x03 \x01(\tR\botherKey\"$\n" +
 	"\x0eRemoveOperator\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"E\n" +
 	"\n" +
@@ -2622,7 +2713,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\brollouts\x18\b \x03(\v2\x17.orch.v1.RolloutAdvanceR\brollouts\x122\n" +
 	"\bservices\x18\t \x03(\v2\x16.orch.v1.ServiceChangeR\bservices\x122\n" +
 	"\breleases\x18\n" +
-	" \x03(\v2\x16.orch.v1.ReleaseChangeR\breleases\"\xfd\x02\n" +
+	" \x03(\v2\x16.orch.v1.ReleaseChangeR\breleases\"\xac\x03\n" +
 	"\n" +
 	"TaskChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x17\n" +
@@ -2641,7 +2732,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	" \x01(\bR\adrained\x12 \n" +
 	"\vunreachable\x18\v \x01(\bR\vunreachable\x12\x1c\n" +
 	"\treachable\x18\f \x01(\bR\treachable\x12\x12\n" +
-	"\x04hold\x18\r \x01(\tR\x04hold\"B\n" +
+	"\x04hold\x18\r \x01(\tR\x04hold\x12-\n" +
+	"\brevision\x18\x0e \x01(\v2\x11.orch.v1.RevisionR\brevision\"B\n" +
 	"\rServiceChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\x03run\x18\x02 \x01(\v2\x0f.orch.v1.JobRunR\x03run\"\xf3\x02\n" +
@@ -2724,7 +2816,7 @@ func file_engine_api_command_proto_rawDescGZIP() []byte {
 	return file_engine_api_command_proto_rawDescData
 }
 
-var file_engine_api_command_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_engine_api_command_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_engine_api_command_proto_goTypes = []any{
 	(*Command)(nil),               // 0: orch.v1.Command
 	(*SetAlert)(nil),              // 1: orch.v1.SetAlert
@@ -2734,138 +2826,142 @@ var file_engine_api_command_proto_goTypes = []any{
 	(*SetCluster)(nil),            // 5: orch.v1.SetCluster
 	(*RemoveTokens)(nil),          // 6: orch.v1.RemoveTokens
 	(*Certify)(nil),               // 7: orch.v1.Certify
-	(*RemoveOperator)(nil),        // 8: orch.v1.RemoveOperator
-	(*RemoveNode)(nil),            // 9: orch.v1.RemoveNode
-	(*Reports)(nil),               // 10: orch.v1.Reports
-	(*SetNode)(nil),               // 11: orch.v1.SetNode
-	(*PutRelease)(nil),            // 12: orch.v1.PutRelease
-	(*SetStack)(nil),              // 13: orch.v1.SetStack
-	(*Changes)(nil),               // 14: orch.v1.Changes
-	(*TaskChange)(nil),            // 15: orch.v1.TaskChange
-	(*ServiceChange)(nil),         // 16: orch.v1.ServiceChange
-	(*RolloutAdvance)(nil),        // 17: orch.v1.RolloutAdvance
-	(*ReleaseChange)(nil),         // 18: orch.v1.ReleaseChange
-	(*RemoveSecret)(nil),          // 19: orch.v1.RemoveSecret
-	(*StartRun)(nil),              // 20: orch.v1.StartRun
-	(*CancelRun)(nil),             // 21: orch.v1.CancelRun
-	(*SignalRollout)(nil),         // 22: orch.v1.SignalRollout
-	(*SnapshotHeader)(nil),        // 23: orch.v1.SnapshotHeader
-	(*Record)(nil),                // 24: orch.v1.Record
-	nil,                           // 25: orch.v1.SetNode.LabelsEntry
-	nil,                           // 26: orch.v1.PutRelease.VersionsEntry
-	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
-	(*AuditEntry)(nil),            // 28: orch.v1.AuditEntry
-	(*Cluster)(nil),               // 29: orch.v1.Cluster
-	(*Node)(nil),                  // 30: orch.v1.Node
-	(*SecretValue)(nil),           // 31: orch.v1.SecretValue
-	(*JoinToken)(nil),             // 32: orch.v1.JoinToken
-	(*Operator)(nil),              // 33: orch.v1.Operator
-	(*RouteSettings)(nil),         // 34: orch.v1.RouteSettings
-	(*TicketKeys)(nil),            // 35: orch.v1.TicketKeys
-	(*Webhook)(nil),               // 36: orch.v1.Webhook
-	(*LoginSettings)(nil),         // 37: orch.v1.LoginSettings
-	(*Alert)(nil),                 // 38: orch.v1.Alert
-	(*Trust)(nil),                 // 39: orch.v1.Trust
-	(*Certificate)(nil),           // 40: orch.v1.Certificate
-	(*Issuer)(nil),                // 41: orch.v1.Issuer
-	(*ReportStatus)(nil),          // 42: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 43: orch.v1.NodeFacts
-	(*Release)(nil),               // 44: orch.v1.Release
-	(*Bundle)(nil),                // 45: orch.v1.Bundle
-	(*Slot)(nil),                  // 46: orch.v1.Slot
-	(*Task)(nil),                  // 47: orch.v1.Task
-	(TaskDesired)(0),              // 48: orch.v1.TaskDesired
-	(*Wait)(nil),                  // 49: orch.v1.Wait
-	(*JobRun)(nil),                // 50: orch.v1.JobRun
-	(*Op)(nil),                    // 51: orch.v1.Op
-	(*ReleaseStep)(nil),           // 52: orch.v1.ReleaseStep
-	(*Stack)(nil),                 // 53: orch.v1.Stack
-	(*Service)(nil),               // 54: orch.v1.Service
-	(*Version)(nil),               // 55: orch.v1.Version
-	(*Rollout)(nil),               // 56: orch.v1.Rollout
-	(*Network)(nil),               // 57: orch.v1.Network
+	(*AddOperatorKey)(nil),        // 8: orch.v1.AddOperatorKey
+	(*RemoveOperator)(nil),        // 9: orch.v1.RemoveOperator
+	(*RemoveNode)(nil),            // 10: orch.v1.RemoveNode
+	(*Reports)(nil),               // 11: orch.v1.Reports
+	(*SetNode)(nil),               // 12: orch.v1.SetNode
+	(*PutRelease)(nil),            // 13: orch.v1.PutRelease
+	(*SetStack)(nil),              // 14: orch.v1.SetStack
+	(*Changes)(nil),               // 15: orch.v1.Changes
+	(*TaskChange)(nil),            // 16: orch.v1.TaskChange
+	(*ServiceChange)(nil),         // 17: orch.v1.ServiceChange
+	(*RolloutAdvance)(nil),        // 18: orch.v1.RolloutAdvance
+	(*ReleaseChange)(nil),         // 19: orch.v1.ReleaseChange
+	(*RemoveSecret)(nil),          // 20: orch.v1.RemoveSecret
+	(*StartRun)(nil),              // 21: orch.v1.StartRun
+	(*CancelRun)(nil),             // 22: orch.v1.CancelRun
+	(*SignalRollout)(nil),         // 23: orch.v1.SignalRollout
+	(*SnapshotHeader)(nil),        // 24: orch.v1.SnapshotHeader
+	(*Record)(nil),                // 25: orch.v1.Record
+	nil,                           // 26: orch.v1.SetNode.LabelsEntry
+	nil,                           // 27: orch.v1.PutRelease.VersionsEntry
+	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
+	(*AuditEntry)(nil),            // 29: orch.v1.AuditEntry
+	(*Cluster)(nil),               // 30: orch.v1.Cluster
+	(*Node)(nil),                  // 31: orch.v1.Node
+	(*SecretValue)(nil),           // 32: orch.v1.SecretValue
+	(*JoinToken)(nil),             // 33: orch.v1.JoinToken
+	(*Operator)(nil),              // 34: orch.v1.Operator
+	(*RouteSettings)(nil),         // 35: orch.v1.RouteSettings
+	(*TicketKeys)(nil),            // 36: orch.v1.TicketKeys
+	(*Webhook)(nil),               // 37: orch.v1.Webhook
+	(*LoginSettings)(nil),         // 38: orch.v1.LoginSettings
+	(*Alert)(nil),                 // 39: orch.v1.Alert
+	(*Trust)(nil),                 // 40: orch.v1.Trust
+	(*Certificate)(nil),           // 41: orch.v1.Certificate
+	(*Issuer)(nil),                // 42: orch.v1.Issuer
+	(*ReportStatus)(nil),          // 43: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 44: orch.v1.NodeFacts
+	(*Release)(nil),               // 45: orch.v1.Release
+	(*Bundle)(nil),                // 46: orch.v1.Bundle
+	(*Slot)(nil),                  // 47: orch.v1.Slot
+	(*Task)(nil),                  // 48: orch.v1.Task
+	(TaskDesired)(0),              // 49: orch.v1.TaskDesired
+	(*Wait)(nil),                  // 50: orch.v1.Wait
+	(*Revision)(nil),              // 51: orch.v1.Revision
+	(*JobRun)(nil),                // 52: orch.v1.JobRun
+	(*Op)(nil),                    // 53: orch.v1.Op
+	(*ReleaseStep)(nil),           // 54: orch.v1.ReleaseStep
+	(*Stack)(nil),                 // 55: orch.v1.Stack
+	(*Service)(nil),               // 56: orch.v1.Service
+	(*Version)(nil),               // 57: orch.v1.Version
+	(*Rollout)(nil),               // 58: orch.v1.Rollout
+	(*Network)(nil),               // 59: orch.v1.Network
 }
 var file_engine_api_command_proto_depIdxs = []int32{
-	27, // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
-	28, // 1: orch.v1.Command.audit:type_name -> orch.v1.AuditEntry
-	29, // 2: orch.v1.Command.put_cluster:type_name -> orch.v1.Cluster
-	30, // 3: orch.v1.Command.put_node:type_name -> orch.v1.Node
-	9,  // 4: orch.v1.Command.remove_node:type_name -> orch.v1.RemoveNode
-	11, // 5: orch.v1.Command.set_node:type_name -> orch.v1.SetNode
-	12, // 6: orch.v1.Command.put_release:type_name -> orch.v1.PutRelease
-	13, // 7: orch.v1.Command.set_stack:type_name -> orch.v1.SetStack
-	14, // 8: orch.v1.Command.changes:type_name -> orch.v1.Changes
-	10, // 9: orch.v1.Command.reports:type_name -> orch.v1.Reports
-	31, // 10: orch.v1.Command.put_secret:type_name -> orch.v1.SecretValue
-	19, // 11: orch.v1.Command.remove_secret:type_name -> orch.v1.RemoveSecret
-	22, // 12: orch.v1.Command.signal_rollout:type_name -> orch.v1.SignalRollout
+	28, // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
+	29, // 1: orch.v1.Command.audit:type_name -> orch.v1.AuditEntry
+	30, // 2: orch.v1.Command.put_cluster:type_name -> orch.v1.Cluster
+	31, // 3: orch.v1.Command.put_node:type_name -> orch.v1.Node
+	10, // 4: orch.v1.Command.remove_node:type_name -> orch.v1.RemoveNode
+	12, // 5: orch.v1.Command.set_node:type_name -> orch.v1.SetNode
+	13, // 6: orch.v1.Command.put_release:type_name -> orch.v1.PutRelease
+	14, // 7: orch.v1.Command.set_stack:type_name -> orch.v1.SetStack
+	15, // 8: orch.v1.Command.changes:type_name -> orch.v1.Changes
+	11, // 9: orch.v1.Command.reports:type_name -> orch.v1.Reports
+	32, // 10: orch.v1.Command.put_secret:type_name -> orch.v1.SecretValue
+	20, // 11: orch.v1.Command.remove_secret:type_name -> orch.v1.RemoveSecret
+	23, // 12: orch.v1.Command.signal_rollout:type_name -> orch.v1.SignalRollout
 	5,  // 13: orch.v1.Command.set_cluster:type_name -> orch.v1.SetCluster
-	32, // 14: orch.v1.Command.put_token:type_name -> orch.v1.JoinToken
+	33, // 14: orch.v1.Command.put_token:type_name -> orch.v1.JoinToken
 	6,  // 15: orch.v1.Command.remove_tokens:type_name -> orch.v1.RemoveTokens
-	33, // 16: orch.v1.Command.put_operator:type_name -> orch.v1.Operator
-	8,  // 17: orch.v1.Command.remove_operator:type_name -> orch.v1.RemoveOperator
+	34, // 16: orch.v1.Command.put_operator:type_name -> orch.v1.Operator
+	9,  // 17: orch.v1.Command.remove_operator:type_name -> orch.v1.RemoveOperator
 	7,  // 18: orch.v1.Command.certify:type_name -> orch.v1.Certify
-	34, // 19: orch.v1.Command.put_route_settings:type_name -> orch.v1.RouteSettings
-	35, // 20: orch.v1.Command.put_ticket_keys:type_name -> orch.v1.TicketKeys
-	20, // 21: orch.v1.Command.start_run:type_name -> orch.v1.StartRun
-	21, // 22: orch.v1.Command.cancel_run:type_name -> orch.v1.CancelRun
-	36, // 23: orch.v1.Command.put_webhook:type_name -> orch.v1.Webhook
+	35, // 19: orch.v1.Command.put_route_settings:type_name -> orch.v1.RouteSettings
+	36, // 20: orch.v1.Command.put_ticket_keys:type_name -> orch.v1.TicketKeys
+	21, // 21: orch.v1.Command.start_run:type_name -> orch.v1.StartRun
+	22, // 22: orch.v1.Command.cancel_run:type_name -> orch.v1.CancelRun
+	37, // 23: orch.v1.Command.put_webhook:type_name -> orch.v1.Webhook
 	3,  // 24: orch.v1.Command.remove_webhook:type_name -> orch.v1.RemoveWebhook
 	4,  // 25: orch.v1.Command.mark_webhook:type_name -> orch.v1.MarkWebhook
 	2,  // 26: orch.v1.Command.audited:type_name -> orch.v1.Audited
 	1,  // 27: orch.v1.Command.set_alert:type_name -> orch.v1.SetAlert
-	37, // 28: orch.v1.Command.put_login:type_name -> orch.v1.LoginSettings
-	38, // 29: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
-	39, // 30: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
-	40, // 31: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
-	41, // 32: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
-	42, // 33: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
-	25, // 34: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
-	43, // 35: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
-	44, // 36: orch.v1.PutRelease.release:type_name -> orch.v1.Release
-	45, // 37: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
-	26, // 38: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
-	31, // 39: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
-	46, // 40: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
-	47, // 41: orch.v1.Changes.create:type_name -> orch.v1.Task
-	15, // 42: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
-	17, // 43: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
-	16, // 44: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
-	18, // 45: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
-	48, // 46: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
-	49, // 47: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
-	50, // 48: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
-	51, // 49: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
-	51, // 50: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
-	46, // 51: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
-	51, // 52: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
-	16, // 53: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
-	52, // 54: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
-	29, // 55: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
-	30, // 56: orch.v1.Record.node:type_name -> orch.v1.Node
-	53, // 57: orch.v1.Record.stack:type_name -> orch.v1.Stack
-	44, // 58: orch.v1.Record.release:type_name -> orch.v1.Release
-	54, // 59: orch.v1.Record.service:type_name -> orch.v1.Service
-	55, // 60: orch.v1.Record.version:type_name -> orch.v1.Version
-	46, // 61: orch.v1.Record.slot:type_name -> orch.v1.Slot
-	47, // 62: orch.v1.Record.task:type_name -> orch.v1.Task
-	56, // 63: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
-	31, // 64: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
-	45, // 65: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
-	32, // 66: orch.v1.Record.token:type_name -> orch.v1.JoinToken
-	33, // 67: orch.v1.Record.operator:type_name -> orch.v1.Operator
-	57, // 68: orch.v1.Record.network:type_name -> orch.v1.Network
-	34, // 69: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
-	41, // 70: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
-	40, // 71: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
-	35, // 72: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
-	36, // 73: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
-	28, // 74: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
-	75, // [75:75] is the sub-list for method output_type
-	75, // [75:75] is the sub-list for method input_type
-	75, // [75:75] is the sub-list for extension type_name
-	75, // [75:75] is the sub-list for extension extendee
-	0,  // [0:75] is the sub-list for field type_name
+	38, // 28: orch.v1.Command.put_login:type_name -> orch.v1.LoginSettings
+	8,  // 29: orch.v1.Command.add_operator_key:type_name -> orch.v1.AddOperatorKey
+	39, // 30: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
+	40, // 31: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
+	41, // 32: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
+	42, // 33: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
+	43, // 34: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
+	26, // 35: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
+	44, // 36: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
+	45, // 37: orch.v1.PutRelease.release:type_name -> orch.v1.Release
+	46, // 38: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
+	27, // 39: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
+	32, // 40: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
+	47, // 41: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
+	48, // 42: orch.v1.Changes.create:type_name -> orch.v1.Task
+	16, // 43: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
+	18, // 44: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
+	17, // 45: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
+	19, // 46: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
+	49, // 47: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
+	50, // 48: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
+	51, // 49: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
+	52, // 50: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
+	53, // 51: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
+	53, // 52: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
+	47, // 53: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
+	53, // 54: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
+	17, // 55: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
+	54, // 56: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
+	30, // 57: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
+	31, // 58: orch.v1.Record.node:type_name -> orch.v1.Node
+	55, // 59: orch.v1.Record.stack:type_name -> orch.v1.Stack
+	45, // 60: orch.v1.Record.release:type_name -> orch.v1.Release
+	56, // 61: orch.v1.Record.service:type_name -> orch.v1.Service
+	57, // 62: orch.v1.Record.version:type_name -> orch.v1.Version
+	47, // 63: orch.v1.Record.slot:type_name -> orch.v1.Slot
+	48, // 64: orch.v1.Record.task:type_name -> orch.v1.Task
+	58, // 65: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
+	32, // 66: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
+	46, // 67: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
+	33, // 68: orch.v1.Record.token:type_name -> orch.v1.JoinToken
+	34, // 69: orch.v1.Record.operator:type_name -> orch.v1.Operator
+	59, // 70: orch.v1.Record.network:type_name -> orch.v1.Network
+	35, // 71: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
+	42, // 72: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
+	41, // 73: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
+	36, // 74: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
+	37, // 75: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
+	29, // 76: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
+	77, // [77:77] is the sub-list for method output_type
+	77, // [77:77] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_command_proto_init() }
@@ -2903,8 +2999,9 @@ func file_engine_api_command_proto_init() {
 		(*Command_Audited)(nil),
 		(*Command_SetAlert)(nil),
 		(*Command_PutLogin)(nil),
+		(*Command_AddOperatorKey)(nil),
 	}
-	file_engine_api_command_proto_msgTypes[24].OneofWrappers = []any{
+	file_engine_api_command_proto_msgTypes[25].OneofWrappers = []any{
 		(*Record_Cluster)(nil),
 		(*Record_Node)(nil),
 		(*Record_Stack)(nil),
@@ -2932,7 +3029,7 @@ func file_engine_api_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_command_proto_rawDesc), len(file_engine_api_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -184,6 +184,7 @@ type Rule struct {
 	Certified      bool                   `protobuf:"varint,14,opt,name=certified,proto3" json:"certified,omitempty"`                                                                                                         // only clients with a certificate of client_cas may send requests
 	ClientCas      [][]byte               `protobuf:"bytes,15,rep,name=client_cas,json=clientCas,proto3" json:"client_cas,omitempty"`                                                                                         // certificates, DER; none: nobody may send requests
 	AccessLog      uint32                 `protobuf:"varint,16,opt,name=access_log,json=accessLog,proto3" json:"access_log,omitempty"`                                                                                        // percentage of the requests that are logged
+	Tracing        *Tracing               `protobuf:"bytes,17,opt,name=tracing,proto3" json:"tracing,omitempty"`                                                                                                              // unset: off
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -330,6 +331,66 @@ func (x *Rule) GetAccessLog() uint32 {
 	return 0
 }
 
+func (x *Rule) GetTracing() *Tracing {
+	if x != nil {
+		return x.Tracing
+	}
+	return nil
+}
+
+// Tracing has nodes send a span for requests through routes to a collector of OpenTelemetry.
+type Tracing struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`          // of OTLP over HTTP
+	Percent       uint32                 `protobuf:"varint,2,opt,name=percent,proto3" json:"percent,omitempty"` // of the requests that belong to no trace yet, 0 to 100
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tracing) Reset() {
+	*x = Tracing{}
+	mi := &file_engine_api_ingress_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tracing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tracing) ProtoMessage() {}
+
+func (x *Tracing) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_ingress_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tracing.ProtoReflect.Descriptor instead.
+func (*Tracing) Descriptor() ([]byte, []int) {
+	return file_engine_api_ingress_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Tracing) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *Tracing) GetPercent() uint32 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
+
 // NameCertificate is what a node needs to serve a host name by TLS.
 type NameCertificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -345,7 +406,7 @@ type NameCertificate struct {
 
 func (x *NameCertificate) Reset() {
 	*x = NameCertificate{}
-	mi := &file_engine_api_ingress_proto_msgTypes[2]
+	mi := &file_engine_api_ingress_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -357,7 +418,7 @@ func (x *NameCertificate) String() string {
 func (*NameCertificate) ProtoMessage() {}
 
 func (x *NameCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_ingress_proto_msgTypes[2]
+	mi := &file_engine_api_ingress_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -370,7 +431,7 @@ func (x *NameCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameCertificate.ProtoReflect.Descriptor instead.
 func (*NameCertificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_ingress_proto_rawDescGZIP(), []int{2}
+	return file_engine_api_ingress_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *NameCertificate) GetName() string {
@@ -425,7 +486,7 @@ type Target struct {
 
 func (x *Target) Reset() {
 	*x = Target{}
-	mi := &file_engine_api_ingress_proto_msgTypes[3]
+	mi := &file_engine_api_ingress_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -437,7 +498,7 @@ func (x *Target) String() string {
 func (*Target) ProtoMessage() {}
 
 func (x *Target) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_ingress_proto_msgTypes[3]
+	mi := &file_engine_api_ingress_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -450,7 +511,7 @@ func (x *Target) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Target.ProtoReflect.Descriptor instead.
 func (*Target) Descriptor() ([]byte, []int) {
-	return file_engine_api_ingress_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_ingress_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Target) GetTaskId() string {
@@ -529,7 +590,7 @@ const file_engine_api_ingress_proto_rawDesc = "" +
 	" \x01(\tR\x04only\x12!\n" +
 	"\x04rule\x18\v \x01(\v2\r.orch.v1.RuleR\x04rule\x12%\n" +
 	"\x0emirror_percent\x18\f \x01(\rR\rmirrorPercent\x12%\n" +
-	"\x0emirror_methods\x18\r \x03(\tR\rmirrorMethods\"\x9b\x05\n" +
+	"\x0emirror_methods\x18\r \x03(\tR\rmirrorMethods\"\xc7\x05\n" +
 	"\x04Rule\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
@@ -551,13 +612,17 @@ const file_engine_api_ingress_proto_rawDesc = "" +
 	"\n" +
 	"client_cas\x18\x0f \x03(\fR\tclientCas\x12\x1d\n" +
 	"\n" +
-	"access_log\x18\x10 \x01(\rR\taccessLog\x1a:\n" +
+	"access_log\x18\x10 \x01(\rR\taccessLog\x12*\n" +
+	"\atracing\x18\x11 \x01(\v2\x10.orch.v1.TracingR\atracing\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
 	"\x13RequestHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x89\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"5\n" +
+	"\aTracing\x12\x10\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\x12\x18\n" +
+	"\apercent\x18\x02 \x01(\rR\apercent\"\x89\x01\n" +
 	"\x0fNameCertificate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\x12\x10\n" +
@@ -586,27 +651,29 @@ func file_engine_api_ingress_proto_rawDescGZIP() []byte {
 	return file_engine_api_ingress_proto_rawDescData
 }
 
-var file_engine_api_ingress_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_engine_api_ingress_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_engine_api_ingress_proto_goTypes = []any{
 	(*Route)(nil),               // 0: orch.v1.Route
 	(*Rule)(nil),                // 1: orch.v1.Rule
-	(*NameCertificate)(nil),     // 2: orch.v1.NameCertificate
-	(*Target)(nil),              // 3: orch.v1.Target
-	nil,                         // 4: orch.v1.Rule.HeadersEntry
-	nil,                         // 5: orch.v1.Rule.RequestHeadersEntry
-	(*durationpb.Duration)(nil), // 6: google.protobuf.Duration
+	(*Tracing)(nil),             // 2: orch.v1.Tracing
+	(*NameCertificate)(nil),     // 3: orch.v1.NameCertificate
+	(*Target)(nil),              // 4: orch.v1.Target
+	nil,                         // 5: orch.v1.Rule.HeadersEntry
+	nil,                         // 6: orch.v1.Rule.RequestHeadersEntry
+	(*durationpb.Duration)(nil), // 7: google.protobuf.Duration
 }
 var file_engine_api_ingress_proto_depIdxs = []int32{
-	3, // 0: orch.v1.Route.targets:type_name -> orch.v1.Target
+	4, // 0: orch.v1.Route.targets:type_name -> orch.v1.Target
 	1, // 1: orch.v1.Route.rule:type_name -> orch.v1.Rule
-	4, // 2: orch.v1.Rule.headers:type_name -> orch.v1.Rule.HeadersEntry
-	5, // 3: orch.v1.Rule.request_headers:type_name -> orch.v1.Rule.RequestHeadersEntry
-	6, // 4: orch.v1.Rule.timeout:type_name -> google.protobuf.Duration
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	5, // 2: orch.v1.Rule.headers:type_name -> orch.v1.Rule.HeadersEntry
+	6, // 3: orch.v1.Rule.request_headers:type_name -> orch.v1.Rule.RequestHeadersEntry
+	7, // 4: orch.v1.Rule.timeout:type_name -> google.protobuf.Duration
+	2, // 5: orch.v1.Rule.tracing:type_name -> orch.v1.Tracing
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_ingress_proto_init() }
@@ -620,7 +687,7 @@ func file_engine_api_ingress_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_ingress_proto_rawDesc), len(file_engine_api_ingress_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

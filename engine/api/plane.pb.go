@@ -877,8 +877,9 @@ type NameClient struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	Networks      []string               `protobuf:"bytes,2,rep,name=networks,proto3" json:"networks,omitempty"`
-	Held          bool                   `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`  // its namespace has no rules for virtual addresses yet: answers with them are delayed
-	Stack         string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"` // its own, whose services it finds by their names alone
+	Held          bool                   `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`          // its namespace has no rules for virtual addresses yet: answers with them are delayed
+	Stack         string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`         // its own, whose services it finds by their names alone
+	Resolvers     []string               `protobuf:"bytes,5,rep,name=resolvers,proto3" json:"resolvers,omitempty"` // as TaskSpec.dns
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -939,6 +940,13 @@ func (x *NameClient) GetStack() string {
 		return x.Stack
 	}
 	return ""
+}
+
+func (x *NameClient) GetResolvers() []string {
+	if x != nil {
+		return x.Resolvers
+	}
+	return nil
 }
 
 var File_engine_api_plane_proto protoreflect.FileDescriptor
@@ -1006,13 +1014,14 @@ const file_engine_api_plane_proto_rawDesc = "" +
 	"\tNamedTask\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\tR\x04slot\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
-	"\x05ready\x18\x03 \x01(\bR\x05ready\"l\n" +
+	"\x05ready\x18\x03 \x01(\bR\x05ready\"\x8a\x01\n" +
 	"\n" +
 	"NameClient\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1a\n" +
 	"\bnetworks\x18\x02 \x03(\tR\bnetworks\x12\x12\n" +
 	"\x04held\x18\x03 \x01(\bR\x04held\x12\x14\n" +
-	"\x05stack\x18\x04 \x01(\tR\x05stackB\x15Z\x13orch/engine/api;apib\x06proto3"
+	"\x05stack\x18\x04 \x01(\tR\x05stack\x12\x1c\n" +
+	"\tresolvers\x18\x05 \x03(\tR\tresolversB\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_plane_proto_rawDescOnce sync.Once

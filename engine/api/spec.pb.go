@@ -43,6 +43,7 @@ type StackSpec struct {
 	MaxParallel   int32                  `protobuf:"varint,8,opt,name=max_parallel,json=maxParallel,proto3" json:"max_parallel,omitempty"` // concurrent rollouts of services; 0: no limit
 	Labels        map[string]string      `protobuf:"bytes,9,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	Notify        []*NotifySpec          `protobuf:"bytes,10,rep,name=notify,proto3" json:"notify,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -147,6 +148,98 @@ func (x *StackSpec) GetOrigin() string {
 	return ""
 }
 
+func (x *StackSpec) GetNotify() []*NotifySpec {
+	if x != nil {
+		return x.Notify
+	}
+	return nil
+}
+
+// NotifySpec declares a Webhook of the stack.
+type NotifySpec struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // of the secret with the URL, or of the job
+	Job           bool                   `protobuf:"varint,2,opt,name=job,proto3" json:"job,omitempty"`
+	On            []string               `protobuf:"bytes,3,rep,name=on,proto3" json:"on,omitempty"` // these fields are as in Webhook
+	Format        string                 `protobuf:"bytes,4,opt,name=format,proto3" json:"format,omitempty"`
+	Template      string                 `protobuf:"bytes,5,opt,name=template,proto3" json:"template,omitempty"`
+	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NotifySpec) Reset() {
+	*x = NotifySpec{}
+	mi := &file_engine_api_spec_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NotifySpec) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NotifySpec) ProtoMessage() {}
+
+func (x *NotifySpec) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_spec_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NotifySpec.ProtoReflect.Descriptor instead.
+func (*NotifySpec) Descriptor() ([]byte, []int) {
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *NotifySpec) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NotifySpec) GetJob() bool {
+	if x != nil {
+		return x.Job
+	}
+	return false
+}
+
+func (x *NotifySpec) GetOn() []string {
+	if x != nil {
+		return x.On
+	}
+	return nil
+}
+
+func (x *NotifySpec) GetFormat() string {
+	if x != nil {
+		return x.Format
+	}
+	return ""
+}
+
+func (x *NotifySpec) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
+func (x *NotifySpec) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
 // ServiceSpec is a service, or a job if mode is "job". A change of `task` replaces the
 // service's tasks; other changes don't affect running tasks.
 type ServiceSpec struct {
@@ -174,7 +267,7 @@ type ServiceSpec struct {
 
 func (x *ServiceSpec) Reset() {
 	*x = ServiceSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[1]
+	mi := &file_engine_api_spec_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -186,7 +279,7 @@ func (x *ServiceSpec) String() string {
 func (*ServiceSpec) ProtoMessage() {}
 
 func (x *ServiceSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[1]
+	mi := &file_engine_api_spec_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -199,7 +292,7 @@ func (x *ServiceSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceSpec.ProtoReflect.Descriptor instead.
 func (*ServiceSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{1}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ServiceSpec) GetName() string {
@@ -329,13 +422,14 @@ type AlertSpec struct {
 	After         *durationpb.Duration   `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"` // how long the probe has to be bad
 	Every         *durationpb.Duration   `protobuf:"bytes,4,opt,name=every,proto3" json:"every,omitempty"` // how often it is asked
 	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	When          string                 `protobuf:"bytes,5,opt,name=when,proto3" json:"when,omitempty"` // "file:function" in the bundle, which runs probes and decides; instead of check
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AlertSpec) Reset() {
 	*x = AlertSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[2]
+	mi := &file_engine_api_spec_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -347,7 +441,7 @@ func (x *AlertSpec) String() string {
 func (*AlertSpec) ProtoMessage() {}
 
 func (x *AlertSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[2]
+	mi := &file_engine_api_spec_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,7 +454,7 @@ func (x *AlertSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlertSpec.ProtoReflect.Descriptor instead.
 func (*AlertSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{2}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AlertSpec) GetName() string {
@@ -398,6 +492,13 @@ func (x *AlertSpec) GetOrigin() string {
 	return ""
 }
 
+func (x *AlertSpec) GetWhen() string {
+	if x != nil {
+		return x.When
+	}
+	return ""
+}
+
 // RouteSpec leads the requests for a host name to a port of its service. Every node takes
 // them, on the cluster's HTTP and HTTPS ports.
 type RouteSpec struct {
@@ -428,7 +529,7 @@ type RouteSpec struct {
 
 func (x *RouteSpec) Reset() {
 	*x = RouteSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[3]
+	mi := &file_engine_api_spec_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -440,7 +541,7 @@ func (x *RouteSpec) String() string {
 func (*RouteSpec) ProtoMessage() {}
 
 func (x *RouteSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[3]
+	mi := &file_engine_api_spec_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -453,7 +554,7 @@ func (x *RouteSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSpec.ProtoReflect.Descriptor instead.
 func (*RouteSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RouteSpec) GetHost() string {
@@ -638,13 +739,16 @@ type TaskSpec struct {
 	GroupAdd      []string               `protobuf:"bytes,37,rep,name=group_add,json=groupAdd,proto3" json:"group_add,omitempty"`                                                                                 // further groups of the user
 	Pid           string                 `protobuf:"bytes,38,opt,name=pid,proto3" json:"pid,omitempty"`                                                                                                           // "host": the node's PID namespace; empty: one of its own
 	Ipc           string                 `protobuf:"bytes,39,opt,name=ipc,proto3" json:"ipc,omitempty"`                                                                                                           // "host": the node's IPC namespace; empty: one of its own
+	Dns           []string               `protobuf:"bytes,40,rep,name=dns,proto3" json:"dns,omitempty"`                                                                                                           // IP addresses of the resolvers for names outside the cluster; empty: the node's
+	DnsSearch     []string               `protobuf:"bytes,41,rep,name=dns_search,json=dnsSearch,proto3" json:"dns_search,omitempty"`                                                                              // search domains; empty: the node's
+	Stdin         bool                   `protobuf:"varint,42,opt,name=stdin,proto3" json:"stdin,omitempty"`                                                                                                      // standard input stays open, for `orch attach`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskSpec) Reset() {
 	*x = TaskSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[4]
+	mi := &file_engine_api_spec_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -656,7 +760,7 @@ func (x *TaskSpec) String() string {
 func (*TaskSpec) ProtoMessage() {}
 
 func (x *TaskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[4]
+	mi := &file_engine_api_spec_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -669,7 +773,7 @@ func (x *TaskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpec.ProtoReflect.Descriptor instead.
 func (*TaskSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TaskSpec) GetRuntime() string {
@@ -945,6 +1049,27 @@ func (x *TaskSpec) GetIpc() string {
 	return ""
 }
 
+func (x *TaskSpec) GetDns() []string {
+	if x != nil {
+		return x.Dns
+	}
+	return nil
+}
+
+func (x *TaskSpec) GetDnsSearch() []string {
+	if x != nil {
+		return x.DnsSearch
+	}
+	return nil
+}
+
+func (x *TaskSpec) GetStdin() bool {
+	if x != nil {
+		return x.Stdin
+	}
+	return false
+}
+
 // Sidecar is a program that runs beside that of a task, as a part of it. It starts before or after
 // that, and when it ends, it is restarted alone, or the task is.
 type Sidecar struct {
@@ -961,7 +1086,7 @@ type Sidecar struct {
 
 func (x *Sidecar) Reset() {
 	*x = Sidecar{}
-	mi := &file_engine_api_spec_proto_msgTypes[5]
+	mi := &file_engine_api_spec_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1098,7 @@ func (x *Sidecar) String() string {
 func (*Sidecar) ProtoMessage() {}
 
 func (x *Sidecar) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[5]
+	mi := &file_engine_api_spec_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1111,7 @@ func (x *Sidecar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sidecar.ProtoReflect.Descriptor instead.
 func (*Sidecar) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Sidecar) GetName() string {
@@ -1037,7 +1162,7 @@ type HostPort struct {
 
 func (x *HostPort) Reset() {
 	*x = HostPort{}
-	mi := &file_engine_api_spec_proto_msgTypes[6]
+	mi := &file_engine_api_spec_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1174,7 @@ func (x *HostPort) String() string {
 func (*HostPort) ProtoMessage() {}
 
 func (x *HostPort) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[6]
+	mi := &file_engine_api_spec_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1187,7 @@ func (x *HostPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostPort.ProtoReflect.Descriptor instead.
 func (*HostPort) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *HostPort) GetPort() uint32 {
@@ -1109,7 +1234,7 @@ type PortSpec struct {
 
 func (x *PortSpec) Reset() {
 	*x = PortSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[7]
+	mi := &file_engine_api_spec_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1246,7 @@ func (x *PortSpec) String() string {
 func (*PortSpec) ProtoMessage() {}
 
 func (x *PortSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[7]
+	mi := &file_engine_api_spec_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1259,7 @@ func (x *PortSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortSpec.ProtoReflect.Descriptor instead.
 func (*PortSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PortSpec) GetTarget() uint32 {
@@ -1209,7 +1334,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_engine_api_spec_proto_msgTypes[8]
+	mi := &file_engine_api_spec_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1221,7 +1346,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[8]
+	mi := &file_engine_api_spec_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1234,7 +1359,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Mount) GetType() string {
@@ -1296,19 +1421,22 @@ func (x *Mount) GetOrigin() string {
 // FileRef puts a secret or a config into a task as a file, or only a secret's value
 // into its env and configs.
 type FileRef struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Mode          uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
-	Digest        string                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`                         // of the content; for secrets, the engine sets it
-	ValueOnly     bool                   `protobuf:"varint,5,opt,name=value_only,json=valueOnly,proto3" json:"value_only,omitempty"` // no file: placeholders in env and configs stand for the value
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Path      string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Mode      uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
+	Digest    string                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`                         // of the content; for secrets, the engine sets it
+	ValueOnly bool                   `protobuf:"varint,5,opt,name=value_only,json=valueOnly,proto3" json:"value_only,omitempty"` // no file: placeholders in env and configs stand for the value
+	// How running tasks get a new content: "file", or the name of the signal that follows the change of the file. The
+	// digest is then part of the revision instead of the version. Empty: they are replaced.
+	OnChange      string `protobuf:"bytes,6,opt,name=on_change,json=onChange,proto3" json:"on_change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FileRef) Reset() {
 	*x = FileRef{}
-	mi := &file_engine_api_spec_proto_msgTypes[9]
+	mi := &file_engine_api_spec_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1448,7 @@ func (x *FileRef) String() string {
 func (*FileRef) ProtoMessage() {}
 
 func (x *FileRef) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[9]
+	mi := &file_engine_api_spec_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1461,7 @@ func (x *FileRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRef.ProtoReflect.Descriptor instead.
 func (*FileRef) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FileRef) GetName() string {
@@ -1371,6 +1499,13 @@ func (x *FileRef) GetValueOnly() bool {
 	return false
 }
 
+func (x *FileRef) GetOnChange() string {
+	if x != nil {
+		return x.OnChange
+	}
+	return ""
+}
+
 // HealthCheck checks a task. `type` selects http_path with port, port alone (tcp), command,
 // or no check at all (none), not even that of the image.
 type HealthCheck struct {
@@ -1392,7 +1527,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_engine_api_spec_proto_msgTypes[10]
+	mi := &file_engine_api_spec_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1539,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[10]
+	mi := &file_engine_api_spec_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1552,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *HealthCheck) GetType() string {
@@ -1511,7 +1646,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_engine_api_spec_proto_msgTypes[11]
+	mi := &file_engine_api_spec_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1523,7 +1658,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[11]
+	mi := &file_engine_api_spec_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1536,7 +1671,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Resources) GetCpusMilli() int64 {
@@ -1595,7 +1730,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_engine_api_spec_proto_msgTypes[12]
+	mi := &file_engine_api_spec_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1742,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[12]
+	mi := &file_engine_api_spec_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1755,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Placement) GetConstraints() []string {
@@ -1664,7 +1799,7 @@ type Dependency struct {
 
 func (x *Dependency) Reset() {
 	*x = Dependency{}
-	mi := &file_engine_api_spec_proto_msgTypes[13]
+	mi := &file_engine_api_spec_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1811,7 @@ func (x *Dependency) String() string {
 func (*Dependency) ProtoMessage() {}
 
 func (x *Dependency) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[13]
+	mi := &file_engine_api_spec_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1824,7 @@ func (x *Dependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
 func (*Dependency) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Dependency) GetService() string {
@@ -1743,7 +1878,7 @@ type RolloutPolicy struct {
 
 func (x *RolloutPolicy) Reset() {
 	*x = RolloutPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[14]
+	mi := &file_engine_api_spec_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1755,7 +1890,7 @@ func (x *RolloutPolicy) String() string {
 func (*RolloutPolicy) ProtoMessage() {}
 
 func (x *RolloutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[14]
+	mi := &file_engine_api_spec_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1768,7 +1903,7 @@ func (x *RolloutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutPolicy.ProtoReflect.Descriptor instead.
 func (*RolloutPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RolloutPolicy) GetParallelism() string {
@@ -1890,7 +2025,7 @@ type RestartPolicy struct {
 
 func (x *RestartPolicy) Reset() {
 	*x = RestartPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[15]
+	mi := &file_engine_api_spec_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +2037,7 @@ func (x *RestartPolicy) String() string {
 func (*RestartPolicy) ProtoMessage() {}
 
 func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[15]
+	mi := &file_engine_api_spec_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +2050,7 @@ func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPolicy.ProtoReflect.Descriptor instead.
 func (*RestartPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RestartPolicy) GetCondition() string {
@@ -1977,7 +2112,7 @@ type JobPolicy struct {
 
 func (x *JobPolicy) Reset() {
 	*x = JobPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[16]
+	mi := &file_engine_api_spec_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1989,7 +2124,7 @@ func (x *JobPolicy) String() string {
 func (*JobPolicy) ProtoMessage() {}
 
 func (x *JobPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[16]
+	mi := &file_engine_api_spec_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2002,7 +2137,7 @@ func (x *JobPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPolicy.ProtoReflect.Descriptor instead.
 func (*JobPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *JobPolicy) GetSchedule() string {
@@ -2092,7 +2227,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_engine_api_spec_proto_msgTypes[17]
+	mi := &file_engine_api_spec_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2104,7 +2239,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[17]
+	mi := &file_engine_api_spec_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2117,7 +2252,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Probe) GetType() string {
@@ -2229,7 +2364,7 @@ type LogPolicy struct {
 
 func (x *LogPolicy) Reset() {
 	*x = LogPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[18]
+	mi := &file_engine_api_spec_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2241,7 +2376,7 @@ func (x *LogPolicy) String() string {
 func (*LogPolicy) ProtoMessage() {}
 
 func (x *LogPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[18]
+	mi := &file_engine_api_spec_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2254,7 +2389,7 @@ func (x *LogPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPolicy.ProtoReflect.Descriptor instead.
 func (*LogPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LogPolicy) GetDriver() string {
@@ -2296,7 +2431,7 @@ type NetworkSpec struct {
 
 func (x *NetworkSpec) Reset() {
 	*x = NetworkSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[19]
+	mi := &file_engine_api_spec_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2443,7 @@ func (x *NetworkSpec) String() string {
 func (*NetworkSpec) ProtoMessage() {}
 
 func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[19]
+	mi := &file_engine_api_spec_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2456,7 @@ func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSpec.ProtoReflect.Descriptor instead.
 func (*NetworkSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NetworkSpec) GetName() string {
@@ -2396,7 +2531,7 @@ type VolumeSpec struct {
 
 func (x *VolumeSpec) Reset() {
 	*x = VolumeSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[20]
+	mi := &file_engine_api_spec_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2408,7 +2543,7 @@ func (x *VolumeSpec) String() string {
 func (*VolumeSpec) ProtoMessage() {}
 
 func (x *VolumeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[20]
+	mi := &file_engine_api_spec_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2421,7 +2556,7 @@ func (x *VolumeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSpec.ProtoReflect.Descriptor instead.
 func (*VolumeSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VolumeSpec) GetName() string {
@@ -2494,7 +2629,7 @@ type SecretSpec struct {
 
 func (x *SecretSpec) Reset() {
 	*x = SecretSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[21]
+	mi := &file_engine_api_spec_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2641,7 @@ func (x *SecretSpec) String() string {
 func (*SecretSpec) ProtoMessage() {}
 
 func (x *SecretSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[21]
+	mi := &file_engine_api_spec_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2654,7 @@ func (x *SecretSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSpec.ProtoReflect.Descriptor instead.
 func (*SecretSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SecretSpec) GetName() string {
@@ -2567,16 +2702,17 @@ func (x *SecretSpec) GetOrigin() string {
 // SecretSource is where `orch run` finds a secret's value, on the machine that it runs on. One field is set.
 type SecretSource struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Env           string                 `protobuf:"bytes,1,opt,name=env,proto3" json:"env,omitempty"`         // name of a variable
-	File          string                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`       // path from the playbook's folder
-	Command       []string               `protobuf:"bytes,3,rep,name=command,proto3" json:"command,omitempty"` // whose output is the value
+	Env           string                 `protobuf:"bytes,1,opt,name=env,proto3" json:"env,omitempty"`             // name of a variable
+	File          string                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`           // path from the playbook's folder
+	Command       []string               `protobuf:"bytes,3,rep,name=command,proto3" json:"command,omitempty"`     // whose output is the value
+	Encrypted     *EncryptedFile         `protobuf:"bytes,4,opt,name=encrypted,proto3" json:"encrypted,omitempty"` // read by the leader instead
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecretSource) Reset() {
 	*x = SecretSource{}
-	mi := &file_engine_api_spec_proto_msgTypes[22]
+	mi := &file_engine_api_spec_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2588,7 +2724,7 @@ func (x *SecretSource) String() string {
 func (*SecretSource) ProtoMessage() {}
 
 func (x *SecretSource) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[22]
+	mi := &file_engine_api_spec_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2601,7 +2737,7 @@ func (x *SecretSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSource.ProtoReflect.Descriptor instead.
 func (*SecretSource) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SecretSource) GetEnv() string {
@@ -2625,6 +2761,74 @@ func (x *SecretSource) GetCommand() []string {
 	return nil
 }
 
+func (x *SecretSource) GetEncrypted() *EncryptedFile {
+	if x != nil {
+		return x.Encrypted
+	}
+	return nil
+}
+
+// EncryptedFile is a file of the bundle that age or SOPS has encrypted for the stack.
+type EncryptedFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`     // as the playbook names it
+	Digest        string                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"` // SHA-256 of the file, hex
+	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`       // SOPS: of the value, such as "db.password"; empty: the file is age's
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EncryptedFile) Reset() {
+	*x = EncryptedFile{}
+	mi := &file_engine_api_spec_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EncryptedFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EncryptedFile) ProtoMessage() {}
+
+func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_spec_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EncryptedFile.ProtoReflect.Descriptor instead.
+func (*EncryptedFile) Descriptor() ([]byte, []int) {
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *EncryptedFile) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *EncryptedFile) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *EncryptedFile) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
 // GivenSecret is the value of a secret that a release brings along.
 type GivenSecret struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2636,7 +2840,7 @@ type GivenSecret struct {
 
 func (x *GivenSecret) Reset() {
 	*x = GivenSecret{}
-	mi := &file_engine_api_spec_proto_msgTypes[23]
+	mi := &file_engine_api_spec_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2648,7 +2852,7 @@ func (x *GivenSecret) String() string {
 func (*GivenSecret) ProtoMessage() {}
 
 func (x *GivenSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[23]
+	mi := &file_engine_api_spec_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2661,7 +2865,7 @@ func (x *GivenSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenSecret.ProtoReflect.Descriptor instead.
 func (*GivenSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GivenSecret) GetName() string {
@@ -2692,7 +2896,7 @@ type ConfigSpec struct {
 
 func (x *ConfigSpec) Reset() {
 	*x = ConfigSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[24]
+	mi := &file_engine_api_spec_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2704,7 +2908,7 @@ func (x *ConfigSpec) String() string {
 func (*ConfigSpec) ProtoMessage() {}
 
 func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[24]
+	mi := &file_engine_api_spec_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2717,7 +2921,7 @@ func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigSpec.ProtoReflect.Descriptor instead.
 func (*ConfigSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ConfigSpec) GetName() string {
@@ -2767,7 +2971,7 @@ type Bundle struct {
 
 func (x *Bundle) Reset() {
 	*x = Bundle{}
-	mi := &file_engine_api_spec_proto_msgTypes[25]
+	mi := &file_engine_api_spec_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2779,7 +2983,7 @@ func (x *Bundle) String() string {
 func (*Bundle) ProtoMessage() {}
 
 func (x *Bundle) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[25]
+	mi := &file_engine_api_spec_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2792,7 +2996,7 @@ func (x *Bundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bundle.ProtoReflect.Descriptor instead.
 func (*Bundle) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Bundle) GetRoot() string {
@@ -2826,7 +3030,7 @@ type BundleFile struct {
 
 func (x *BundleFile) Reset() {
 	*x = BundleFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[26]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2838,7 +3042,7 @@ func (x *BundleFile) String() string {
 func (*BundleFile) ProtoMessage() {}
 
 func (x *BundleFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[26]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2851,7 +3055,7 @@ func (x *BundleFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleFile.ProtoReflect.Descriptor instead.
 func (*BundleFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BundleFile) GetPath() string {
@@ -2872,7 +3076,7 @@ var File_engine_api_spec_proto protoreflect.FileDescriptor
 
 const file_engine_api_spec_proto_rawDesc = "" +
 	"\n" +
-	"\x15engine/api/spec.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\"\xdd\x03\n" +
+	"\x15engine/api/spec.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\"\x8a\x04\n" +
 	"\tStackSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\bservices\x18\x02 \x03(\v2\x14.orch.v1.ServiceSpecR\bservices\x120\n" +
@@ -2884,10 +3088,20 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"on_failure\x18\a \x01(\tR\tonFailure\x12!\n" +
 	"\fmax_parallel\x18\b \x01(\x05R\vmaxParallel\x126\n" +
 	"\x06labels\x18\t \x03(\v2\x1e.orch.v1.StackSpec.LabelsEntryR\x06labels\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a9\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\x12+\n" +
+	"\x06notify\x18\n" +
+	" \x03(\v2\x13.orch.v1.NotifySpecR\x06notify\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x88\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
+	"\n" +
+	"NotifySpec\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
+	"\x03job\x18\x02 \x01(\bR\x03job\x12\x0e\n" +
+	"\x02on\x18\x03 \x03(\tR\x02on\x12\x16\n" +
+	"\x06format\x18\x04 \x01(\tR\x06format\x12\x1a\n" +
+	"\btemplate\x18\x05 \x01(\tR\btemplate\x12\x16\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x88\x06\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x1a\n" +
@@ -2910,13 +3124,14 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06alerts\x18\x11 \x03(\v2\x12.orch.v1.AlertSpecR\x06alerts\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbf\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd3\x01\n" +
 	"\tAlertSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12$\n" +
 	"\x05check\x18\x02 \x01(\v2\x0e.orch.v1.ProbeR\x05check\x12/\n" +
 	"\x05after\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05after\x12/\n" +
 	"\x05every\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05every\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xe6\x06\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\x12\x12\n" +
+	"\x04when\x18\x05 \x01(\tR\x04when\"\xe6\x06\n" +
 	"\tRouteSpec\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -2949,7 +3164,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fDigestsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcb\f\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x92\r\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\aruntime\x18\x01 \x01(\tR\aruntime\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x1e\n" +
@@ -3000,7 +3215,11 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"extraHosts\x12\x1b\n" +
 	"\tgroup_add\x18% \x03(\tR\bgroupAdd\x12\x10\n" +
 	"\x03pid\x18& \x01(\tR\x03pid\x12\x10\n" +
-	"\x03ipc\x18' \x01(\tR\x03ipc\x1a6\n" +
+	"\x03ipc\x18' \x01(\tR\x03ipc\x12\x10\n" +
+	"\x03dns\x18( \x03(\tR\x03dns\x12\x1d\n" +
+	"\n" +
+	"dns_search\x18) \x03(\tR\tdnsSearch\x12\x14\n" +
+	"\x05stdin\x18* \x01(\bR\x05stdin\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -3041,14 +3260,15 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x04size\x18\x05 \x01(\x03R\x04size\x12\x16\n" +
 	"\x06shared\x18\x06 \x01(\bR\x06shared\x12\x12\n" +
 	"\x04mode\x18\a \x01(\rR\x04mode\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"|\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x99\x01\n" +
 	"\aFileRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\rR\x04mode\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\tR\x06digest\x12\x1d\n" +
 	"\n" +
-	"value_only\x18\x05 \x01(\bR\tvalueOnly\"\xab\x03\n" +
+	"value_only\x18\x05 \x01(\bR\tvalueOnly\x12\x1b\n" +
+	"\ton_change\x18\x06 \x01(\tR\bonChange\"\xab\x03\n" +
 	"\vHealthCheck\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x1b\n" +
 	"\thttp_path\x18\x02 \x01(\tR\bhttpPath\x12\x12\n" +
@@ -3179,11 +3399,16 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\bexternal\x18\x03 \x01(\bR\bexternal\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\tR\x06digest\x12-\n" +
 	"\x06source\x18\x05 \x01(\v2\x15.orch.v1.SecretSourceR\x06source\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"N\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x84\x01\n" +
 	"\fSecretSource\x12\x10\n" +
 	"\x03env\x18\x01 \x01(\tR\x03env\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x18\n" +
-	"\acommand\x18\x03 \x03(\tR\acommand\"7\n" +
+	"\acommand\x18\x03 \x03(\tR\acommand\x124\n" +
+	"\tencrypted\x18\x04 \x01(\v2\x16.orch.v1.EncryptedFileR\tencrypted\"M\n" +
+	"\rEncryptedFile\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\"7\n" +
 	"\vGivenSecret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"\x86\x01\n" +
@@ -3215,119 +3440,123 @@ func file_engine_api_spec_proto_rawDescGZIP() []byte {
 	return file_engine_api_spec_proto_rawDescData
 }
 
-var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_engine_api_spec_proto_goTypes = []any{
 	(*StackSpec)(nil),           // 0: orch.v1.StackSpec
-	(*ServiceSpec)(nil),         // 1: orch.v1.ServiceSpec
-	(*AlertSpec)(nil),           // 2: orch.v1.AlertSpec
-	(*RouteSpec)(nil),           // 3: orch.v1.RouteSpec
-	(*TaskSpec)(nil),            // 4: orch.v1.TaskSpec
-	(*Sidecar)(nil),             // 5: orch.v1.Sidecar
-	(*HostPort)(nil),            // 6: orch.v1.HostPort
-	(*PortSpec)(nil),            // 7: orch.v1.PortSpec
-	(*Mount)(nil),               // 8: orch.v1.Mount
-	(*FileRef)(nil),             // 9: orch.v1.FileRef
-	(*HealthCheck)(nil),         // 10: orch.v1.HealthCheck
-	(*Resources)(nil),           // 11: orch.v1.Resources
-	(*Placement)(nil),           // 12: orch.v1.Placement
-	(*Dependency)(nil),          // 13: orch.v1.Dependency
-	(*RolloutPolicy)(nil),       // 14: orch.v1.RolloutPolicy
-	(*RestartPolicy)(nil),       // 15: orch.v1.RestartPolicy
-	(*JobPolicy)(nil),           // 16: orch.v1.JobPolicy
-	(*Probe)(nil),               // 17: orch.v1.Probe
-	(*LogPolicy)(nil),           // 18: orch.v1.LogPolicy
-	(*NetworkSpec)(nil),         // 19: orch.v1.NetworkSpec
-	(*VolumeSpec)(nil),          // 20: orch.v1.VolumeSpec
-	(*SecretSpec)(nil),          // 21: orch.v1.SecretSpec
-	(*SecretSource)(nil),        // 22: orch.v1.SecretSource
-	(*GivenSecret)(nil),         // 23: orch.v1.GivenSecret
-	(*ConfigSpec)(nil),          // 24: orch.v1.ConfigSpec
-	(*Bundle)(nil),              // 25: orch.v1.Bundle
-	(*BundleFile)(nil),          // 26: orch.v1.BundleFile
-	nil,                         // 27: orch.v1.StackSpec.LabelsEntry
-	nil,                         // 28: orch.v1.ServiceSpec.LabelsEntry
-	nil,                         // 29: orch.v1.RouteSpec.HeadersEntry
-	nil,                         // 30: orch.v1.RouteSpec.RequestHeadersEntry
-	nil,                         // 31: orch.v1.RouteSpec.DigestsEntry
-	nil,                         // 32: orch.v1.TaskSpec.EnvEntry
-	nil,                         // 33: orch.v1.TaskSpec.SysctlsEntry
-	nil,                         // 34: orch.v1.TaskSpec.UlimitsEntry
-	nil,                         // 35: orch.v1.TaskSpec.ExtraHostsEntry
-	nil,                         // 36: orch.v1.Probe.MarginsEntry
-	nil,                         // 37: orch.v1.LogPolicy.OptionsEntry
-	nil,                         // 38: orch.v1.NetworkSpec.LabelsEntry
-	nil,                         // 39: orch.v1.VolumeSpec.OptionsEntry
-	(*durationpb.Duration)(nil), // 40: google.protobuf.Duration
+	(*NotifySpec)(nil),          // 1: orch.v1.NotifySpec
+	(*ServiceSpec)(nil),         // 2: orch.v1.ServiceSpec
+	(*AlertSpec)(nil),           // 3: orch.v1.AlertSpec
+	(*RouteSpec)(nil),           // 4: orch.v1.RouteSpec
+	(*TaskSpec)(nil),            // 5: orch.v1.TaskSpec
+	(*Sidecar)(nil),             // 6: orch.v1.Sidecar
+	(*HostPort)(nil),            // 7: orch.v1.HostPort
+	(*PortSpec)(nil),            // 8: orch.v1.PortSpec
+	(*Mount)(nil),               // 9: orch.v1.Mount
+	(*FileRef)(nil),             // 10: orch.v1.FileRef
+	(*HealthCheck)(nil),         // 11: orch.v1.HealthCheck
+	(*Resources)(nil),           // 12: orch.v1.Resources
+	(*Placement)(nil),           // 13: orch.v1.Placement
+	(*Dependency)(nil),          // 14: orch.v1.Dependency
+	(*RolloutPolicy)(nil),       // 15: orch.v1.RolloutPolicy
+	(*RestartPolicy)(nil),       // 16: orch.v1.RestartPolicy
+	(*JobPolicy)(nil),           // 17: orch.v1.JobPolicy
+	(*Probe)(nil),               // 18: orch.v1.Probe
+	(*LogPolicy)(nil),           // 19: orch.v1.LogPolicy
+	(*NetworkSpec)(nil),         // 20: orch.v1.NetworkSpec
+	(*VolumeSpec)(nil),          // 21: orch.v1.VolumeSpec
+	(*SecretSpec)(nil),          // 22: orch.v1.SecretSpec
+	(*SecretSource)(nil),        // 23: orch.v1.SecretSource
+	(*EncryptedFile)(nil),       // 24: orch.v1.EncryptedFile
+	(*GivenSecret)(nil),         // 25: orch.v1.GivenSecret
+	(*ConfigSpec)(nil),          // 26: orch.v1.ConfigSpec
+	(*Bundle)(nil),              // 27: orch.v1.Bundle
+	(*BundleFile)(nil),          // 28: orch.v1.BundleFile
+	nil,                         // 29: orch.v1.StackSpec.LabelsEntry
+	nil,                         // 30: orch.v1.ServiceSpec.LabelsEntry
+	nil,                         // 31: orch.v1.RouteSpec.HeadersEntry
+	nil,                         // 32: orch.v1.RouteSpec.RequestHeadersEntry
+	nil,                         // 33: orch.v1.RouteSpec.DigestsEntry
+	nil,                         // 34: orch.v1.TaskSpec.EnvEntry
+	nil,                         // 35: orch.v1.TaskSpec.SysctlsEntry
+	nil,                         // 36: orch.v1.TaskSpec.UlimitsEntry
+	nil,                         // 37: orch.v1.TaskSpec.ExtraHostsEntry
+	nil,                         // 38: orch.v1.Probe.MarginsEntry
+	nil,                         // 39: orch.v1.LogPolicy.OptionsEntry
+	nil,                         // 40: orch.v1.NetworkSpec.LabelsEntry
+	nil,                         // 41: orch.v1.VolumeSpec.OptionsEntry
+	(*durationpb.Duration)(nil), // 42: google.protobuf.Duration
 }
 var file_engine_api_spec_proto_depIdxs = []int32{
-	1,  // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
-	19, // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
-	20, // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
-	21, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
-	24, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
-	27, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
-	4,  // 6: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
-	7,  // 7: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
-	12, // 8: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
-	13, // 9: orch.v1.ServiceSpec.depends_on:type_name -> orch.v1.Dependency
-	14, // 10: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
-	14, // 11: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
-	15, // 12: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
-	28, // 13: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
-	16, // 14: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
-	40, // 15: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
-	3,  // 16: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
-	2,  // 17: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
-	17, // 18: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
-	40, // 19: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
-	40, // 20: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
-	40, // 21: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
-	29, // 22: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
-	30, // 23: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
-	40, // 24: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
-	31, // 25: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
-	32, // 26: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
-	8,  // 27: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
-	9,  // 28: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
-	9,  // 29: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
-	10, // 30: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
-	10, // 31: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
-	11, // 32: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
-	40, // 33: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
-	40, // 34: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
-	33, // 35: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
-	34, // 36: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
-	18, // 37: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
-	6,  // 38: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
-	5,  // 39: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
-	35, // 40: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
-	4,  // 41: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
-	40, // 42: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	40, // 43: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	40, // 44: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	40, // 45: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	40, // 46: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
-	40, // 47: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
-	40, // 48: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
-	40, // 49: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
-	40, // 50: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	40, // 51: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
-	40, // 52: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	40, // 53: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
-	40, // 54: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
-	40, // 55: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
-	40, // 56: orch.v1.Probe.window:type_name -> google.protobuf.Duration
-	36, // 57: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
-	37, // 58: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
-	38, // 59: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
-	39, // 60: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
-	22, // 61: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	26, // 62: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	2,  // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
+	20, // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
+	21, // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
+	22, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
+	26, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
+	29, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
+	1,  // 6: orch.v1.StackSpec.notify:type_name -> orch.v1.NotifySpec
+	5,  // 7: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
+	8,  // 8: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
+	13, // 9: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
+	14, // 10: orch.v1.ServiceSpec.depends_on:type_name -> orch.v1.Dependency
+	15, // 11: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
+	15, // 12: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
+	16, // 13: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
+	30, // 14: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
+	17, // 15: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
+	42, // 16: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
+	4,  // 17: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
+	3,  // 18: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
+	18, // 19: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
+	42, // 20: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
+	42, // 21: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
+	42, // 22: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
+	31, // 23: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
+	32, // 24: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
+	42, // 25: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
+	33, // 26: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
+	34, // 27: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
+	9,  // 28: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
+	10, // 29: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
+	10, // 30: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
+	11, // 31: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
+	11, // 32: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
+	12, // 33: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
+	42, // 34: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
+	42, // 35: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
+	35, // 36: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
+	36, // 37: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
+	19, // 38: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
+	7,  // 39: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
+	6,  // 40: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
+	37, // 41: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
+	5,  // 42: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
+	42, // 43: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	42, // 44: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	42, // 45: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	42, // 46: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	42, // 47: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
+	42, // 48: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
+	42, // 49: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
+	42, // 50: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
+	42, // 51: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	42, // 52: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
+	42, // 53: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	42, // 54: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
+	42, // 55: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
+	42, // 56: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
+	42, // 57: orch.v1.Probe.window:type_name -> google.protobuf.Duration
+	38, // 58: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
+	39, // 59: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
+	40, // 60: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
+	41, // 61: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
+	23, // 62: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	24, // 63: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	28, // 64: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	65, // [65:65] is the sub-list for method output_type
+	65, // [65:65] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }
@@ -3335,14 +3564,14 @@ func file_engine_api_spec_proto_init() {
 	if File_engine_api_spec_proto != nil {
 		return
 	}
-	file_engine_api_spec_proto_msgTypes[17].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_spec_proto_rawDesc), len(file_engine_api_spec_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   40,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -694,8 +694,9 @@ type Operator struct {
 	KeyDigest     string                 `protobuf:"bytes,3,opt,name=key_digest,json=keyDigest,proto3" json:"key_digest,omitempty"` // SHA-256 of the public key, hex
 	CreatedAt     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	CreatedBy     string                 `protobuf:"bytes,5,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
-	Stacks        []string               `protobuf:"bytes,6,rep,name=stacks,proto3" json:"stacks,omitempty"` // patterns, such as "shop-*", of the stacks that it may change; empty: all
-	Login         string                 `protobuf:"bytes,7,opt,name=login,proto3" json:"login,omitempty"`   // subject at the provider that the operator has logged in with; it can't renew its certificate
+	Stacks        []string               `protobuf:"bytes,6,rep,name=stacks,proto3" json:"stacks,omitempty"`                        // patterns, such as "shop-*", of the stacks that it may change; empty: all
+	Login         string                 `protobuf:"bytes,7,opt,name=login,proto3" json:"login,omitempty"`                          // subject at the provider that the operator has logged in with; it can't renew its certificate
+	OtherKeys     []string               `protobuf:"bytes,8,rep,name=other_keys,json=otherKeys,proto3" json:"other_keys,omitempty"` // digests of the keys of its other logins, newest first; they can't be renewed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -777,6 +778,13 @@ func (x *Operator) GetLogin() string {
 		return x.Login
 	}
 	return ""
+}
+
+func (x *Operator) GetOtherKeys() []string {
+	if x != nil {
+		return x.OtherKeys
+	}
+	return nil
 }
 
 type Node struct {
@@ -1385,6 +1393,7 @@ type RuntimeFacts struct {
 	Volumes       []string `protobuf:"bytes,8,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	ListsVolumes  bool     `protobuf:"varint,9,opt,name=lists_volumes,json=listsVolumes,proto3" json:"lists_volumes,omitempty"`
 	HostSettings  bool     `protobuf:"varint,10,opt,name=host_settings,json=hostSettings,proto3" json:"host_settings,omitempty"` // the agent knows extra_hosts, group_add, pid, ipc and the mode of a tmpfs
+	Reloads       bool     `protobuf:"varint,11,opt,name=reloads,proto3" json:"reloads,omitempty"`                               // the agent knows on_change, dns, dns_search and stdin
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1485,6 +1494,13 @@ func (x *RuntimeFacts) GetListsVolumes() bool {
 func (x *RuntimeFacts) GetHostSettings() bool {
 	if x != nil {
 		return x.HostSettings
+	}
+	return false
+}
+
+func (x *RuntimeFacts) GetReloads() bool {
+	if x != nil {
+		return x.Reloads
 	}
 	return false
 }
@@ -1795,7 +1811,7 @@ func (x *Release) GetOrigins() map[string]uint64 {
 type ReleaseStep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"` // name in the stack
-	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`   // create | rollout | scale | change | run | remove
+	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`   // create | rollout | scale | reload | change | run | remove
 	State         string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`     // begun | done | failed | restoring | restored; empty: pending
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	After         []string               `protobuf:"bytes,5,rep,name=after,proto3" json:"after,omitempty"`          // services whose steps must be done first
@@ -2514,6 +2530,7 @@ type Task struct {
 	HoldWhy       string                 `protobuf:"bytes,23,opt,name=hold_why,json=holdWhy,proto3" json:"hold_why,omitempty"`                // why it is held although its service is updated start-first
 	Note          string                 `protobuf:"bytes,24,opt,name=note,proto3" json:"note,omitempty"`                                     // a hint for operators about a running task
 	FailingSince  *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=failing_since,json=failingSince,proto3" json:"failing_since,omitempty"` // end of the first of `failures`; unset if there are none
+	Revision      *Revision              `protobuf:"bytes,26,opt,name=revision,proto3" json:"revision,omitempty"`                             // that it should have; unset: it reloads no files
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2723,6 +2740,74 @@ func (x *Task) GetFailingSince() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Task) GetRevision() *Revision {
+	if x != nil {
+		return x.Revision
+	}
+	return nil
+}
+
+// Revision is the content of those secrets and configs that tasks reload while they run.
+type Revision struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                                                                                     // hash of the digests
+	Digests       map[string]string      `protobuf:"bytes,2,rep,name=digests,proto3" json:"digests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by path in the task
+	Since         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`                                                                               // when the task was asked to reload; unset: it was created with this revision
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revision) Reset() {
+	*x = Revision{}
+	mi := &file_engine_api_state_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revision) ProtoMessage() {}
+
+func (x *Revision) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_state_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revision.ProtoReflect.Descriptor instead.
+func (*Revision) Descriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *Revision) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Revision) GetDigests() map[string]string {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
+}
+
+func (x *Revision) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
 // Wait is the reason for waiting, with its start and deadline.
 type Wait struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2735,7 +2820,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2747,7 +2832,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2760,7 +2845,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Wait) GetReason() string {
@@ -2807,14 +2892,17 @@ type TaskStatus struct {
 	Sidecars       []*SidecarStatus       `protobuf:"bytes,16,rep,name=sidecars,proto3" json:"sidecars,omitempty"`
 	ImageHealth    *HealthCheck           `protobuf:"bytes,17,opt,name=image_health,json=imageHealth,proto3" json:"image_health,omitempty"` // that decides whether it is ready, as its service has none
 	// Paths where its image keeps data and its service mounts nothing: the data is deleted with the task.
-	ImageVolumes  []string `protobuf:"bytes,18,rep,name=image_volumes,json=imageVolumes,proto3" json:"image_volumes,omitempty"`
+	ImageVolumes  []string               `protobuf:"bytes,18,rep,name=image_volumes,json=imageVolumes,proto3" json:"image_volumes,omitempty"`
+	Revision      string                 `protobuf:"bytes,19,opt,name=revision,proto3" json:"revision,omitempty"` // id of the one that it has
+	RevisionSince *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=revision_since,json=revisionSince,proto3" json:"revision_since,omitempty"`
+	ReloadError   string                 `protobuf:"bytes,21,opt,name=reload_error,json=reloadError,proto3" json:"reload_error,omitempty"` // why it doesn't have the revision that it should; the agent retries
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2826,7 +2914,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2839,7 +2927,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TaskStatus) GetTaskId() string {
@@ -2968,6 +3056,27 @@ func (x *TaskStatus) GetImageVolumes() []string {
 	return nil
 }
 
+func (x *TaskStatus) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
+func (x *TaskStatus) GetRevisionSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RevisionSince
+	}
+	return nil
+}
+
+func (x *TaskStatus) GetReloadError() string {
+	if x != nil {
+		return x.ReloadError
+	}
+	return ""
+}
+
 // SidecarStatus is the status of a task's sidecar.
 type SidecarStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2984,7 +3093,7 @@ type SidecarStatus struct {
 
 func (x *SidecarStatus) Reset() {
 	*x = SidecarStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2996,7 +3105,7 @@ func (x *SidecarStatus) String() string {
 func (*SidecarStatus) ProtoMessage() {}
 
 func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3009,7 +3118,7 @@ func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SidecarStatus.ProtoReflect.Descriptor instead.
 func (*SidecarStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SidecarStatus) GetName() string {
@@ -3072,7 +3181,7 @@ type ReportStatus struct {
 
 func (x *ReportStatus) Reset() {
 	*x = ReportStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3084,7 +3193,7 @@ func (x *ReportStatus) String() string {
 func (*ReportStatus) ProtoMessage() {}
 
 func (x *ReportStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3097,7 +3206,7 @@ func (x *ReportStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStatus.ProtoReflect.Descriptor instead.
 func (*ReportStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReportStatus) GetNodeId() string {
@@ -3144,7 +3253,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3156,7 +3265,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3169,7 +3278,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Rollout) GetId() string {
@@ -3357,7 +3466,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3369,7 +3478,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3382,7 +3491,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Op) GetSeq() uint64 {
@@ -3614,7 +3723,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3626,7 +3735,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3639,7 +3748,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Sample) GetAt() *timestamppb.Timestamp {
@@ -3684,7 +3793,7 @@ type SecretValue struct {
 
 func (x *SecretValue) Reset() {
 	*x = SecretValue{}
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3696,7 +3805,7 @@ func (x *SecretValue) String() string {
 func (*SecretValue) ProtoMessage() {}
 
 func (x *SecretValue) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3709,7 +3818,7 @@ func (x *SecretValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretValue.ProtoReflect.Descriptor instead.
 func (*SecretValue) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SecretValue) GetId() string {
@@ -3805,13 +3914,15 @@ type AuditEntry struct {
 	Did           string                 `protobuf:"bytes,4,opt,name=did,proto3" json:"did,omitempty"`     // "run", "enter", ...
 	About         string                 `protobuf:"bytes,5,opt,name=about,proto3" json:"about,omitempty"` // the object: "stack shop"
 	Detail        string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
+	From          string                 `protobuf:"bytes,7,opt,name=from,proto3" json:"from,omitempty"`                         // IP address of the operator; empty: it used the socket of an engine's host
+	SpecHash      string                 `protobuf:"bytes,8,opt,name=spec_hash,json=specHash,proto3" json:"spec_hash,omitempty"` // of the stack that a release deploys
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3823,7 +3934,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3836,7 +3947,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AuditEntry) GetNumber() uint64 {
@@ -3881,6 +3992,20 @@ func (x *AuditEntry) GetDetail() string {
 	return ""
 }
 
+func (x *AuditEntry) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *AuditEntry) GetSpecHash() string {
+	if x != nil {
+		return x.SpecHash
+	}
+	return ""
+}
+
 // Webhook is a URL that gets events by POST requests.
 type Webhook struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3894,13 +4019,17 @@ type Webhook struct {
 	Index         uint64                 `protobuf:"varint,8,opt,name=index,proto3" json:"index,omitempty"`                         // of the newest log entry whose events it has got
 	Error         string                 `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`                          // of the newest attempt; empty: it succeeded
 	At            *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=at,proto3" json:"at,omitempty"`                               // of that attempt; unset: there was none
+	Secret        string                 `protobuf:"bytes,11,opt,name=secret,proto3" json:"secret,omitempty"`                       // id of the secret with the URL, instead of url
+	Job           string                 `protobuf:"bytes,12,opt,name=job,proto3" json:"job,omitempty"`                             // id of the job that runs for each event, instead of a request
+	Template      string                 `protobuf:"bytes,13,opt,name=template,proto3" json:"template,omitempty"`                   // of an event's text, with fields such as {stack}; empty: the default
+	Declared      bool                   `protobuf:"varint,14,opt,name=declared,proto3" json:"declared,omitempty"`                  // by its stack's playbook
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3912,7 +4041,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3925,7 +4054,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Webhook) GetName() string {
@@ -3998,6 +4127,34 @@ func (x *Webhook) GetAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Webhook) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *Webhook) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *Webhook) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
+func (x *Webhook) GetDeclared() bool {
+	if x != nil {
+		return x.Declared
+	}
+	return false
+}
+
 // RouteSettings is how the cluster serves the routes of all stacks. The zero value is the default.
 type RouteSettings struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -4008,13 +4165,14 @@ type RouteSettings struct {
 	TrustedProxies []string               `protobuf:"bytes,5,rep,name=trusted_proxies,json=trustedProxies,proto3" json:"trusted_proxies,omitempty"` // CIDRs of the load balancers before the nodes
 	Epoch          uint64                 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`                                        // index of the log entry that last changed it; guards commits
 	Dns            *DnsSettings           `protobuf:"bytes,7,opt,name=dns,proto3" json:"dns,omitempty"`                                             // how the cluster proves by DNS that names are its own; unset: it can't
+	Tracing        *Tracing               `protobuf:"bytes,8,opt,name=tracing,proto3" json:"tracing,omitempty"`                                     // unset: off
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RouteSettings) Reset() {
 	*x = RouteSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4026,7 +4184,7 @@ func (x *RouteSettings) String() string {
 func (*RouteSettings) ProtoMessage() {}
 
 func (x *RouteSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4039,7 +4197,7 @@ func (x *RouteSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettings.ProtoReflect.Descriptor instead.
 func (*RouteSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RouteSettings) GetHttpPort() uint32 {
@@ -4091,6 +4249,13 @@ func (x *RouteSettings) GetDns() *DnsSettings {
 	return nil
 }
 
+func (x *RouteSettings) GetTracing() *Tracing {
+	if x != nil {
+		return x.Tracing
+	}
+	return nil
+}
+
 // DnsSettings is how engines change TXT records: by dynamic updates (RFC 2136) of a server, or by a command.
 type DnsSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4104,7 +4269,7 @@ type DnsSettings struct {
 
 func (x *DnsSettings) Reset() {
 	*x = DnsSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4116,7 +4281,7 @@ func (x *DnsSettings) String() string {
 func (*DnsSettings) ProtoMessage() {}
 
 func (x *DnsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4129,7 +4294,7 @@ func (x *DnsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsSettings.ProtoReflect.Descriptor instead.
 func (*DnsSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DnsSettings) GetServer() string {
@@ -4172,7 +4337,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4184,7 +4349,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4197,7 +4362,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DnsRecord) GetName() string {
@@ -4234,7 +4399,7 @@ type AcmeDirectory struct {
 
 func (x *AcmeDirectory) Reset() {
 	*x = AcmeDirectory{}
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4246,7 +4411,7 @@ func (x *AcmeDirectory) String() string {
 func (*AcmeDirectory) ProtoMessage() {}
 
 func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4259,7 +4424,7 @@ func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeDirectory.ProtoReflect.Descriptor instead.
 func (*AcmeDirectory) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AcmeDirectory) GetUrl() string {
@@ -4307,7 +4472,7 @@ type Issuer struct {
 
 func (x *Issuer) Reset() {
 	*x = Issuer{}
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4319,7 +4484,7 @@ func (x *Issuer) String() string {
 func (*Issuer) ProtoMessage() {}
 
 func (x *Issuer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4332,7 +4497,7 @@ func (x *Issuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Issuer.ProtoReflect.Descriptor instead.
 func (*Issuer) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Issuer) GetId() string {
@@ -4408,7 +4573,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4420,7 +4585,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4433,7 +4598,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Certificate) GetName() string {
@@ -4549,7 +4714,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4561,7 +4726,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4574,7 +4739,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TicketKeys) GetKeys() [][]byte {
@@ -4616,7 +4781,7 @@ type CertificateOrder struct {
 
 func (x *CertificateOrder) Reset() {
 	*x = CertificateOrder{}
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4628,7 +4793,7 @@ func (x *CertificateOrder) String() string {
 func (*CertificateOrder) ProtoMessage() {}
 
 func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4641,7 +4806,7 @@ func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateOrder.ProtoReflect.Descriptor instead.
 func (*CertificateOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CertificateOrder) GetIssuer() string {
@@ -4721,7 +4886,7 @@ type CertificateFailure struct {
 
 func (x *CertificateFailure) Reset() {
 	*x = CertificateFailure{}
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4733,7 +4898,7 @@ func (x *CertificateFailure) String() string {
 func (*CertificateFailure) ProtoMessage() {}
 
 func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4746,7 +4911,7 @@ func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFailure.ProtoReflect.Descriptor instead.
 func (*CertificateFailure) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CertificateFailure) GetIssuer() string {
@@ -4788,7 +4953,7 @@ var File_engine_api_state_proto protoreflect.FileDescriptor
 
 const file_engine_api_state_proto_rawDesc = "" +
 	"\n" +
-	"\x16engine/api/state.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15engine/api/spec.proto\"\xc5\x02\n" +
+	"\x16engine/api/state.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\"\xc5\x02\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -4837,7 +5002,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\n" +
 	"expires_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12\x1d\n" +
 	"\n" +
-	"created_by\x18\x06 \x01(\tR\tcreatedBy\"\xd9\x01\n" +
+	"created_by\x18\x06 \x01(\tR\tcreatedBy\"\xf8\x01\n" +
 	"\bOperator\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1d\n" +
@@ -4848,7 +5013,9 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\n" +
 	"created_by\x18\x05 \x01(\tR\tcreatedBy\x12\x16\n" +
 	"\x06stacks\x18\x06 \x03(\tR\x06stacks\x12\x14\n" +
-	"\x05login\x18\a \x01(\tR\x05login\"\xf0\x04\n" +
+	"\x05login\x18\a \x01(\tR\x05login\x12\x1d\n" +
+	"\n" +
+	"other_keys\x18\b \x03(\tR\totherKeys\"\xf0\x04\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -4919,7 +5086,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x04last\x18\x06 \x01(\rR\x04last\x129\n" +
 	"\n" +
 	"created_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12\x10\n" +
-	"\x03mtu\x18\b \x01(\x05R\x03mtu\"\xb9\x02\n" +
+	"\x03mtu\x18\b \x01(\x05R\x03mtu\"\xd3\x02\n" +
 	"\fRuntimeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -4931,7 +5098,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\avolumes\x18\b \x03(\tR\avolumes\x12#\n" +
 	"\rlists_volumes\x18\t \x01(\bR\flistsVolumes\x12#\n" +
 	"\rhost_settings\x18\n" +
-	" \x01(\bR\fhostSettings\"f\n" +
+	" \x01(\bR\fhostSettings\x12\x18\n" +
+	"\areloads\x18\v \x01(\bR\areloads\"f\n" +
 	"\x05Guest\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12%\n" +
@@ -5046,7 +5214,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x03run\x18\n" +
 	" \x01(\x04R\x03run\x12\x14\n" +
 	"\x05group\x18\v \x01(\tR\x05group\x12\x1c\n" +
-	"\tabandoned\x18\f \x01(\tR\tabandoned\"\x9e\a\n" +
+	"\tabandoned\x18\f \x01(\tR\tabandoned\"\xcd\a\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -5079,14 +5247,22 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\vunreachable\x18\x16 \x01(\bR\vunreachable\x12\x19\n" +
 	"\bhold_why\x18\x17 \x01(\tR\aholdWhy\x12\x12\n" +
 	"\x04note\x18\x18 \x01(\tR\x04note\x12?\n" +
-	"\rfailing_since\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\ffailingSince\x1a<\n" +
+	"\rfailing_since\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\ffailingSince\x12-\n" +
+	"\brevision\x18\x1a \x01(\v2\x11.orch.v1.RevisionR\brevision\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc2\x01\n" +
+	"\bRevision\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x128\n" +
+	"\adigests\x18\x02 \x03(\v2\x1e.orch.v1.Revision.DigestsEntryR\adigests\x120\n" +
+	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x1a:\n" +
+	"\fDigestsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x88\x01\n" +
 	"\x04Wait\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x126\n" +
-	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\"\xf5\x05\n" +
+	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\"\xf7\x06\n" +
 	"\n" +
 	"TaskStatus\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
@@ -5113,7 +5289,10 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"moreOutput\x122\n" +
 	"\bsidecars\x18\x10 \x03(\v2\x16.orch.v1.SidecarStatusR\bsidecars\x127\n" +
 	"\fimage_health\x18\x11 \x01(\v2\x14.orch.v1.HealthCheckR\vimageHealth\x12#\n" +
-	"\rimage_volumes\x18\x12 \x03(\tR\fimageVolumes\"\xeb\x01\n" +
+	"\rimage_volumes\x18\x12 \x03(\tR\fimageVolumes\x12\x1a\n" +
+	"\brevision\x18\x13 \x01(\tR\brevision\x12A\n" +
+	"\x0erevision_since\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\rrevisionSince\x12!\n" +
+	"\freload_error\x18\x15 \x01(\tR\vreloadError\"\xeb\x01\n" +
 	"\rSidecarStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12(\n" +
@@ -5215,7 +5394,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	" \x01(\x04R\arelease\x129\n" +
 	"\n" +
 	"retired_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\tretiredAt\x12\x1a\n" +
-	"\bservices\x18\f \x03(\tR\bservices\"\xa4\x01\n" +
+	"\bservices\x18\f \x03(\tR\bservices\"\xd5\x01\n" +
 	"\n" +
 	"AuditEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
@@ -5223,7 +5402,9 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x02by\x18\x03 \x01(\tR\x02by\x12\x10\n" +
 	"\x03did\x18\x04 \x01(\tR\x03did\x12\x14\n" +
 	"\x05about\x18\x05 \x01(\tR\x05about\x12\x16\n" +
-	"\x06detail\x18\x06 \x01(\tR\x06detail\"\xf8\x01\n" +
+	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x12\n" +
+	"\x04from\x18\a \x01(\tR\x04from\x12\x1b\n" +
+	"\tspec_hash\x18\b \x01(\tR\bspecHash\"\xda\x02\n" +
 	"\aWebhook\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\fR\x03url\x12\x12\n" +
@@ -5236,7 +5417,11 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05index\x18\b \x01(\x04R\x05index\x12\x14\n" +
 	"\x05error\x18\t \x01(\tR\x05error\x12*\n" +
 	"\x02at\x18\n" +
-	" \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\x82\x02\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x16\n" +
+	"\x06secret\x18\v \x01(\tR\x06secret\x12\x10\n" +
+	"\x03job\x18\f \x01(\tR\x03job\x12\x1a\n" +
+	"\btemplate\x18\r \x01(\tR\btemplate\x12\x1a\n" +
+	"\bdeclared\x18\x0e \x01(\bR\bdeclared\"\xae\x02\n" +
 	"\rRouteSettings\x12\x1b\n" +
 	"\thttp_port\x18\x01 \x01(\rR\bhttpPort\x12\x1d\n" +
 	"\n" +
@@ -5245,7 +5430,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05email\x18\x04 \x01(\tR\x05email\x12'\n" +
 	"\x0ftrusted_proxies\x18\x05 \x03(\tR\x0etrustedProxies\x12\x14\n" +
 	"\x05epoch\x18\x06 \x01(\x04R\x05epoch\x12&\n" +
-	"\x03dns\x18\a \x01(\v2\x14.orch.v1.DnsSettingsR\x03dns\"f\n" +
+	"\x03dns\x18\a \x01(\v2\x14.orch.v1.DnsSettingsR\x03dns\x12*\n" +
+	"\atracing\x18\b \x01(\v2\x10.orch.v1.TracingR\atracing\"f\n" +
 	"\vDnsSettings\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x19\n" +
 	"\bkey_name\x18\x02 \x01(\tR\akeyName\x12\x10\n" +
@@ -5339,7 +5525,7 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
@@ -5367,151 +5553,159 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*Version)(nil),               // 23: orch.v1.Version
 	(*Slot)(nil),                  // 24: orch.v1.Slot
 	(*Task)(nil),                  // 25: orch.v1.Task
-	(*Wait)(nil),                  // 26: orch.v1.Wait
-	(*TaskStatus)(nil),            // 27: orch.v1.TaskStatus
-	(*SidecarStatus)(nil),         // 28: orch.v1.SidecarStatus
-	(*ReportStatus)(nil),          // 29: orch.v1.ReportStatus
-	(*Rollout)(nil),               // 30: orch.v1.Rollout
-	(*Op)(nil),                    // 31: orch.v1.Op
-	(*Sample)(nil),                // 32: orch.v1.Sample
-	(*SecretValue)(nil),           // 33: orch.v1.SecretValue
-	(*AuditEntry)(nil),            // 34: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 35: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 36: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 37: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 38: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 39: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 40: orch.v1.Issuer
-	(*Certificate)(nil),           // 41: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 42: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 43: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 44: orch.v1.CertificateFailure
-	nil,                           // 45: orch.v1.Node.LabelsEntry
-	nil,                           // 46: orch.v1.Release.OriginsEntry
-	nil,                           // 47: orch.v1.Service.AddressesEntry
-	nil,                           // 48: orch.v1.Task.AddressesEntry
-	nil,                           // 49: orch.v1.Op.PlacesEntry
-	(*timestamppb.Timestamp)(nil), // 50: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 51: google.protobuf.Duration
-	(*NetworkSpec)(nil),           // 52: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 53: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 54: orch.v1.ServiceSpec
-	(*TaskSpec)(nil),              // 55: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 56: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 57: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 58: orch.v1.Probe
+	(*Revision)(nil),              // 26: orch.v1.Revision
+	(*Wait)(nil),                  // 27: orch.v1.Wait
+	(*TaskStatus)(nil),            // 28: orch.v1.TaskStatus
+	(*SidecarStatus)(nil),         // 29: orch.v1.SidecarStatus
+	(*ReportStatus)(nil),          // 30: orch.v1.ReportStatus
+	(*Rollout)(nil),               // 31: orch.v1.Rollout
+	(*Op)(nil),                    // 32: orch.v1.Op
+	(*Sample)(nil),                // 33: orch.v1.Sample
+	(*SecretValue)(nil),           // 34: orch.v1.SecretValue
+	(*AuditEntry)(nil),            // 35: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 36: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 37: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 38: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 39: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 40: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 41: orch.v1.Issuer
+	(*Certificate)(nil),           // 42: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 43: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 44: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 45: orch.v1.CertificateFailure
+	nil,                           // 46: orch.v1.Node.LabelsEntry
+	nil,                           // 47: orch.v1.Release.OriginsEntry
+	nil,                           // 48: orch.v1.Service.AddressesEntry
+	nil,                           // 49: orch.v1.Task.AddressesEntry
+	nil,                           // 50: orch.v1.Revision.DigestsEntry
+	nil,                           // 51: orch.v1.Op.PlacesEntry
+	(*timestamppb.Timestamp)(nil), // 52: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 53: google.protobuf.Duration
+	(*NetworkSpec)(nil),           // 54: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 55: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 56: orch.v1.ServiceSpec
+	(*TaskSpec)(nil),              // 57: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 58: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 59: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 60: orch.v1.Probe
+	(*Tracing)(nil),               // 61: orch.v1.Tracing
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	50,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	52,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
 	5,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
 	7,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	3,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	4,   // 4: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	51,  // 5: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	53,  // 5: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
 	6,   // 6: orch.v1.Trust.current:type_name -> orch.v1.Root
 	6,   // 7: orch.v1.Trust.next:type_name -> orch.v1.Root
 	6,   // 8: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	50,  // 9: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	50,  // 10: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	50,  // 11: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	50,  // 12: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	50,  // 13: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	50,  // 14: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	45,  // 15: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	52,  // 9: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	52,  // 10: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	52,  // 11: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	52,  // 12: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	52,  // 13: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	52,  // 14: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	46,  // 15: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
 	11,  // 16: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	50,  // 17: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	50,  // 18: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	52,  // 17: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	52,  // 18: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
 	15,  // 19: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	50,  // 20: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	52,  // 20: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
 	12,  // 21: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
 	13,  // 22: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	52,  // 23: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	50,  // 24: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	54,  // 23: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	52,  // 24: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
 	16,  // 25: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	50,  // 26: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	53,  // 27: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	50,  // 28: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	50,  // 29: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	52,  // 26: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	55,  // 27: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	52,  // 28: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	52,  // 29: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
 	19,  // 30: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	46,  // 31: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	54,  // 32: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	54,  // 33: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	50,  // 34: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	50,  // 35: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	47,  // 31: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	56,  // 32: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	56,  // 33: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	52,  // 34: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	52,  // 35: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
 	22,  // 36: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	47,  // 37: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	48,  // 37: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
 	22,  // 38: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
 	22,  // 39: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
 	21,  // 40: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	50,  // 41: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	50,  // 42: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	50,  // 43: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	50,  // 44: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	50,  // 45: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	55,  // 46: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	52,  // 41: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	52,  // 42: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	52,  // 43: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	52,  // 44: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	52,  // 45: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	57,  // 46: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
 	1,   // 47: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	26,  // 48: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	27,  // 49: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	50,  // 50: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	50,  // 51: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	50,  // 52: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	48,  // 53: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	50,  // 54: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	50,  // 55: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	50,  // 56: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	0,   // 57: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	50,  // 58: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	50,  // 59: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	50,  // 60: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	50,  // 61: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	50,  // 62: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	28,  // 63: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	56,  // 64: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	0,   // 65: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	50,  // 66: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	27,  // 67: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	57,  // 68: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	50,  // 69: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	50,  // 70: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	31,  // 71: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	50,  // 72: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	54,  // 73: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	54,  // 74: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	51,  // 75: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	50,  // 76: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	50,  // 77: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	50,  // 78: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	51,  // 79: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	58,  // 80: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	51,  // 81: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	32,  // 82: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	10,  // 83: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	49,  // 84: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	50,  // 85: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	50,  // 86: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	50,  // 87: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	50,  // 88: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	50,  // 89: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	39,  // 90: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	37,  // 91: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	44,  // 92: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	44,  // 93: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	50,  // 94: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	50,  // 95: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	43,  // 96: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	44,  // 97: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	50,  // 98: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	38,  // 99: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	50,  // 100: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	50,  // 101: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	50,  // 102: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	50,  // 103: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	50,  // 104: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	105, // [105:105] is the sub-list for method output_type
-	105, // [105:105] is the sub-list for method input_type
-	105, // [105:105] is the sub-list for extension type_name
-	105, // [105:105] is the sub-list for extension extendee
-	0,   // [0:105] is the sub-list for field type_name
+	27,  // 48: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	28,  // 49: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	52,  // 50: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	52,  // 51: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	52,  // 52: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	49,  // 53: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	52,  // 54: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	26,  // 55: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	50,  // 56: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	52,  // 57: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	52,  // 58: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	52,  // 59: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	0,   // 60: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	52,  // 61: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	52,  // 62: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	52,  // 63: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	52,  // 64: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	52,  // 65: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	29,  // 66: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	58,  // 67: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	52,  // 68: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	0,   // 69: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	52,  // 70: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	28,  // 71: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	59,  // 72: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	52,  // 73: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	52,  // 74: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	32,  // 75: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	52,  // 76: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	56,  // 77: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	56,  // 78: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	53,  // 79: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	52,  // 80: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	52,  // 81: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	52,  // 82: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	53,  // 83: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	60,  // 84: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	53,  // 85: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	33,  // 86: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	10,  // 87: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	51,  // 88: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	52,  // 89: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	52,  // 90: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	52,  // 91: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	52,  // 92: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	52,  // 93: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	40,  // 94: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	38,  // 95: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	61,  // 96: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	45,  // 97: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	45,  // 98: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	52,  // 99: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	52,  // 100: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	44,  // 101: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	45,  // 102: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	52,  // 103: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	39,  // 104: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	52,  // 105: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	52,  // 106: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	52,  // 107: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	52,  // 108: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	52,  // 109: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	110, // [110:110] is the sub-list for method output_type
+	110, // [110:110] is the sub-list for method input_type
+	110, // [110:110] is the sub-list for extension type_name
+	110, // [110:110] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -5519,6 +5713,7 @@ func file_engine_api_state_proto_init() {
 	if File_engine_api_state_proto != nil {
 		return
 	}
+	file_engine_api_ingress_proto_init()
 	file_engine_api_spec_proto_init()
 	file_engine_api_state_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
@@ -5527,7 +5722,7 @@ func file_engine_api_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   48,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -243,6 +243,7 @@ type TunnelStart struct {
 	//
 	//	*TunnelStart_Command
 	//	*TunnelStart_Port
+	//	*TunnelStart_Attach
 	What          isTunnelStart_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -310,6 +311,15 @@ func (x *TunnelStart) GetPort() *TunnelPort {
 	return nil
 }
 
+func (x *TunnelStart) GetAttach() *TunnelAttach {
+	if x != nil {
+		if x, ok := x.What.(*TunnelStart_Attach); ok {
+			return x.Attach
+		}
+	}
+	return nil
+}
+
 type isTunnelStart_What interface {
 	isTunnelStart_What()
 }
@@ -322,9 +332,15 @@ type TunnelStart_Port struct {
 	Port *TunnelPort `protobuf:"bytes,3,opt,name=port,proto3,oneof"`
 }
 
+type TunnelStart_Attach struct {
+	Attach *TunnelAttach `protobuf:"bytes,4,opt,name=attach,proto3,oneof"`
+}
+
 func (*TunnelStart_Command) isTunnelStart_What() {}
 
 func (*TunnelStart_Port) isTunnelStart_What() {}
+
+func (*TunnelStart_Attach) isTunnelStart_What() {}
 
 // TunnelCommand runs a command in the task. It is killed when the tunnel ends.
 type TunnelCommand struct {
@@ -411,6 +427,43 @@ func (x *TunnelCommand) GetTerminal() *TerminalSize {
 	return nil
 }
 
+// TunnelAttach connects to the standard streams of the task's own program, which outlives the tunnel.
+type TunnelAttach struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TunnelAttach) Reset() {
+	*x = TunnelAttach{}
+	mi := &file_engine_api_tunnel_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TunnelAttach) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TunnelAttach) ProtoMessage() {}
+
+func (x *TunnelAttach) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_tunnel_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TunnelAttach.ProtoReflect.Descriptor instead.
+func (*TunnelAttach) Descriptor() ([]byte, []int) {
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{3}
+}
+
 // TerminalSize is the size of a terminal. With 0, the task's side chooses.
 type TerminalSize struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -422,7 +475,7 @@ type TerminalSize struct {
 
 func (x *TerminalSize) Reset() {
 	*x = TerminalSize{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[3]
+	mi := &file_engine_api_tunnel_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +487,7 @@ func (x *TerminalSize) String() string {
 func (*TerminalSize) ProtoMessage() {}
 
 func (x *TerminalSize) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[3]
+	mi := &file_engine_api_tunnel_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +500,7 @@ func (x *TerminalSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminalSize.ProtoReflect.Descriptor instead.
 func (*TerminalSize) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TerminalSize) GetColumns() uint32 {
@@ -474,7 +527,7 @@ type TunnelPort struct {
 
 func (x *TunnelPort) Reset() {
 	*x = TunnelPort{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[4]
+	mi := &file_engine_api_tunnel_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -486,7 +539,7 @@ func (x *TunnelPort) String() string {
 func (*TunnelPort) ProtoMessage() {}
 
 func (x *TunnelPort) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[4]
+	mi := &file_engine_api_tunnel_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -499,7 +552,7 @@ func (x *TunnelPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelPort.ProtoReflect.Descriptor instead.
 func (*TunnelPort) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TunnelPort) GetPort() uint32 {
@@ -513,14 +566,16 @@ func (x *TunnelPort) GetPort() uint32 {
 type TunnelTask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"` // name
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`    // name
+	Stdin         bool                   `protobuf:"varint,3,opt,name=stdin,proto3" json:"stdin,omitempty"` // its program has a standard input
+	Tty           bool                   `protobuf:"varint,4,opt,name=tty,proto3" json:"tty,omitempty"`     // its program has a terminal
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TunnelTask) Reset() {
 	*x = TunnelTask{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[5]
+	mi := &file_engine_api_tunnel_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -532,7 +587,7 @@ func (x *TunnelTask) String() string {
 func (*TunnelTask) ProtoMessage() {}
 
 func (x *TunnelTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[5]
+	mi := &file_engine_api_tunnel_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -545,7 +600,7 @@ func (x *TunnelTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelTask.ProtoReflect.Descriptor instead.
 func (*TunnelTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TunnelTask) GetId() string {
@@ -562,6 +617,20 @@ func (x *TunnelTask) GetNode() string {
 	return ""
 }
 
+func (x *TunnelTask) GetStdin() bool {
+	if x != nil {
+		return x.Stdin
+	}
+	return false
+}
+
+func (x *TunnelTask) GetTty() bool {
+	if x != nil {
+		return x.Tty
+	}
+	return false
+}
+
 // TunnelResult is how a tunnel ended.
 type TunnelResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -574,7 +643,7 @@ type TunnelResult struct {
 
 func (x *TunnelResult) Reset() {
 	*x = TunnelResult{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[6]
+	mi := &file_engine_api_tunnel_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -586,7 +655,7 @@ func (x *TunnelResult) String() string {
 func (*TunnelResult) ProtoMessage() {}
 
 func (x *TunnelResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[6]
+	mi := &file_engine_api_tunnel_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -599,7 +668,7 @@ func (x *TunnelResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelResult.ProtoReflect.Descriptor instead.
 func (*TunnelResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TunnelResult) GetExitCode() int32 {
@@ -635,7 +704,7 @@ type TunnelRequest struct {
 
 func (x *TunnelRequest) Reset() {
 	*x = TunnelRequest{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[7]
+	mi := &file_engine_api_tunnel_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -647,7 +716,7 @@ func (x *TunnelRequest) String() string {
 func (*TunnelRequest) ProtoMessage() {}
 
 func (x *TunnelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[7]
+	mi := &file_engine_api_tunnel_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -660,7 +729,7 @@ func (x *TunnelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelRequest.ProtoReflect.Descriptor instead.
 func (*TunnelRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TunnelRequest) GetId() string {
@@ -698,7 +767,7 @@ type OpenTunnelRequest struct {
 
 func (x *OpenTunnelRequest) Reset() {
 	*x = OpenTunnelRequest{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[8]
+	mi := &file_engine_api_tunnel_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +779,7 @@ func (x *OpenTunnelRequest) String() string {
 func (*OpenTunnelRequest) ProtoMessage() {}
 
 func (x *OpenTunnelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[8]
+	mi := &file_engine_api_tunnel_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +792,7 @@ func (x *OpenTunnelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenTunnelRequest.ProtoReflect.Descriptor instead.
 func (*OpenTunnelRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *OpenTunnelRequest) GetId() string {
@@ -770,7 +839,7 @@ type OpenTunnelResponse struct {
 
 func (x *OpenTunnelResponse) Reset() {
 	*x = OpenTunnelResponse{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[9]
+	mi := &file_engine_api_tunnel_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -782,7 +851,7 @@ func (x *OpenTunnelResponse) String() string {
 func (*OpenTunnelResponse) ProtoMessage() {}
 
 func (x *OpenTunnelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[9]
+	mi := &file_engine_api_tunnel_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -795,7 +864,7 @@ func (x *OpenTunnelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenTunnelResponse.ProtoReflect.Descriptor instead.
 func (*OpenTunnelResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OpenTunnelResponse) GetTask() *TunnelTask {
@@ -822,11 +891,12 @@ const file_engine_api_tunnel_proto_rawDesc = "" +
 	"\x06signal\x18\t \x01(\x05H\x00R\x06signal\x12/\n" +
 	"\x06result\x18\n" +
 	" \x01(\v2\x15.orch.v1.TunnelResultH\x00R\x06resultB\x06\n" +
-	"\x04kind\"\x8c\x01\n" +
+	"\x04kind\"\xbd\x01\n" +
 	"\vTunnelStart\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x122\n" +
 	"\acommand\x18\x02 \x01(\v2\x16.orch.v1.TunnelCommandH\x00R\acommand\x12)\n" +
-	"\x04port\x18\x03 \x01(\v2\x13.orch.v1.TunnelPortH\x00R\x04portB\x06\n" +
+	"\x04port\x18\x03 \x01(\v2\x13.orch.v1.TunnelPortH\x00R\x04port\x12/\n" +
+	"\x06attach\x18\x04 \x01(\v2\x15.orch.v1.TunnelAttachH\x00R\x06attachB\x06\n" +
 	"\x04what\"\xac\x01\n" +
 	"\rTunnelCommand\x12\x12\n" +
 	"\x04argv\x18\x01 \x03(\tR\x04argv\x12\x12\n" +
@@ -834,17 +904,20 @@ const file_engine_api_tunnel_proto_rawDesc = "" +
 	"\aworkdir\x18\x03 \x01(\tR\aworkdir\x12\x10\n" +
 	"\x03env\x18\x04 \x03(\tR\x03env\x12\x14\n" +
 	"\x05stdin\x18\x05 \x01(\bR\x05stdin\x121\n" +
-	"\bterminal\x18\x06 \x01(\v2\x15.orch.v1.TerminalSizeR\bterminal\"<\n" +
+	"\bterminal\x18\x06 \x01(\v2\x15.orch.v1.TerminalSizeR\bterminal\"\x0e\n" +
+	"\fTunnelAttach\"<\n" +
 	"\fTerminalSize\x12\x18\n" +
 	"\acolumns\x18\x01 \x01(\rR\acolumns\x12\x12\n" +
 	"\x04rows\x18\x02 \x01(\rR\x04rows\" \n" +
 	"\n" +
 	"TunnelPort\x12\x12\n" +
-	"\x04port\x18\x01 \x01(\rR\x04port\"0\n" +
+	"\x04port\x18\x01 \x01(\rR\x04port\"X\n" +
 	"\n" +
 	"TunnelTask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"`\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x14\n" +
+	"\x05stdin\x18\x03 \x01(\bR\x05stdin\x12\x10\n" +
+	"\x03tty\x18\x04 \x01(\bR\x03tty\"`\n" +
 	"\fTunnelResult\x12\x1b\n" +
 	"\texit_code\x18\x01 \x01(\x05R\bexitCode\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -878,35 +951,37 @@ func file_engine_api_tunnel_proto_rawDescGZIP() []byte {
 	return file_engine_api_tunnel_proto_rawDescData
 }
 
-var file_engine_api_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_engine_api_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_engine_api_tunnel_proto_goTypes = []any{
 	(*TunnelFrame)(nil),        // 0: orch.v1.TunnelFrame
 	(*TunnelStart)(nil),        // 1: orch.v1.TunnelStart
 	(*TunnelCommand)(nil),      // 2: orch.v1.TunnelCommand
-	(*TerminalSize)(nil),       // 3: orch.v1.TerminalSize
-	(*TunnelPort)(nil),         // 4: orch.v1.TunnelPort
-	(*TunnelTask)(nil),         // 5: orch.v1.TunnelTask
-	(*TunnelResult)(nil),       // 6: orch.v1.TunnelResult
-	(*TunnelRequest)(nil),      // 7: orch.v1.TunnelRequest
-	(*OpenTunnelRequest)(nil),  // 8: orch.v1.OpenTunnelRequest
-	(*OpenTunnelResponse)(nil), // 9: orch.v1.OpenTunnelResponse
+	(*TunnelAttach)(nil),       // 3: orch.v1.TunnelAttach
+	(*TerminalSize)(nil),       // 4: orch.v1.TerminalSize
+	(*TunnelPort)(nil),         // 5: orch.v1.TunnelPort
+	(*TunnelTask)(nil),         // 6: orch.v1.TunnelTask
+	(*TunnelResult)(nil),       // 7: orch.v1.TunnelResult
+	(*TunnelRequest)(nil),      // 8: orch.v1.TunnelRequest
+	(*OpenTunnelRequest)(nil),  // 9: orch.v1.OpenTunnelRequest
+	(*OpenTunnelResponse)(nil), // 10: orch.v1.OpenTunnelResponse
 }
 var file_engine_api_tunnel_proto_depIdxs = []int32{
-	1, // 0: orch.v1.TunnelFrame.start:type_name -> orch.v1.TunnelStart
-	5, // 1: orch.v1.TunnelFrame.task:type_name -> orch.v1.TunnelTask
-	3, // 2: orch.v1.TunnelFrame.size:type_name -> orch.v1.TerminalSize
-	6, // 3: orch.v1.TunnelFrame.result:type_name -> orch.v1.TunnelResult
-	2, // 4: orch.v1.TunnelStart.command:type_name -> orch.v1.TunnelCommand
-	4, // 5: orch.v1.TunnelStart.port:type_name -> orch.v1.TunnelPort
-	3, // 6: orch.v1.TunnelCommand.terminal:type_name -> orch.v1.TerminalSize
-	5, // 7: orch.v1.OpenTunnelResponse.task:type_name -> orch.v1.TunnelTask
-	0, // 8: orch.v1.TunnelService.JoinTunnel:input_type -> orch.v1.TunnelFrame
-	0, // 9: orch.v1.TunnelService.JoinTunnel:output_type -> orch.v1.TunnelFrame
-	9, // [9:10] is the sub-list for method output_type
-	8, // [8:9] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	1,  // 0: orch.v1.TunnelFrame.start:type_name -> orch.v1.TunnelStart
+	6,  // 1: orch.v1.TunnelFrame.task:type_name -> orch.v1.TunnelTask
+	4,  // 2: orch.v1.TunnelFrame.size:type_name -> orch.v1.TerminalSize
+	7,  // 3: orch.v1.TunnelFrame.result:type_name -> orch.v1.TunnelResult
+	2,  // 4: orch.v1.TunnelStart.command:type_name -> orch.v1.TunnelCommand
+	5,  // 5: orch.v1.TunnelStart.port:type_name -> orch.v1.TunnelPort
+	3,  // 6: orch.v1.TunnelStart.attach:type_name -> orch.v1.TunnelAttach
+	4,  // 7: orch.v1.TunnelCommand.terminal:type_name -> orch.v1.TerminalSize
+	6,  // 8: orch.v1.OpenTunnelResponse.task:type_name -> orch.v1.TunnelTask
+	0,  // 9: orch.v1.TunnelService.JoinTunnel:input_type -> orch.v1.TunnelFrame
+	0,  // 10: orch.v1.TunnelService.JoinTunnel:output_type -> orch.v1.TunnelFrame
+	10, // [10:11] is the sub-list for method output_type
+	9,  // [9:10] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_tunnel_proto_init() }
@@ -929,6 +1004,7 @@ func file_engine_api_tunnel_proto_init() {
 	file_engine_api_tunnel_proto_msgTypes[1].OneofWrappers = []any{
 		(*TunnelStart_Command)(nil),
 		(*TunnelStart_Port)(nil),
+		(*TunnelStart_Attach)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -936,7 +1012,7 @@ func file_engine_api_tunnel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_tunnel_proto_rawDesc), len(file_engine_api_tunnel_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

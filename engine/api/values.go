@@ -241,6 +241,7 @@ const (
 	ActionCreate  = "create"
 	ActionRollout = "rollout"
 	ActionScale   = "scale"
+	ActionReload  = "reload"
 	ActionChange  = "change"
 	ActionRun     = "run"
 	ActionRemove  = "remove"
@@ -320,6 +321,7 @@ const (
 const (
 	EffectRollout    = "rollout"
 	EffectInPlace    = "in-place"
+	EffectReload     = "reload"
 	EffectStart      = "start"
 	EffectStop       = "stop"
 	EffectKeepsValue = "keeps-value"
@@ -334,6 +336,7 @@ const (
 	ServiceRollingBack = "rolling back"
 	ServiceRunning     = "running"
 	ServiceScaling     = "scaling"
+	ServiceReloading   = "reloading"
 	ServiceDegraded    = "degraded"
 	ServiceFailing     = "failing"
 	ServiceFailed      = "failed"
@@ -398,3 +401,6 @@ const (
 	MeshKernel    = "kernel"
 	MeshUserspace = "userspace"
 )
+
+// OnChangeFile has a task's file replaced without a signal. Other values of on_change are names of signals.
+const OnChangeFile = "file"

@@ -19,19 +19,22 @@ import (
 // loginLife is how long a certificate of an operator who has logged in is valid, unless the settings say otherwise.
 const loginLife = 12 * time.Hour
 
-// Login gives an operator who has logged in at the cluster's provider a certificate.
+// Login gives an operator who has logged in at the cluster's provider, or has a link, a certificate.
 func (s *Server) Login(
 	ctx context.Context, r *connect.Request[api.LoginRequest],
 ) (*connect.Response[api.OperatorCredentials], error) {
+	_, key, err := ca.ParseRequest(r.Msg.Csr)
+	if err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	if r.Msg.LinkKey != "" {
+		return s.loginByLink(ctx, r.Msg, key)
+	}
 	v := s.Store.View()
 	settings := v.Cluster().GetLogin()
 	if settings == nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(
 			"nobody can log in to this cluster: an admin can allow it with `orch cluster login set`"))
-	}
-	_, key, err := ca.ParseRequest(r.Msg.Csr)
-	if err != nil {
-		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	user, err := login.Verify(ctx, settings, r.Msg.IdToken, key)
 	if err != nil {

@@ -132,8 +132,12 @@ func (s *Server) evaluate(ctx context.Context, ask *api.ApplyRequest) (*draft, e
 	if ask.Keep {
 		keepScales(s.Store.View(), stack)
 	}
+	decrypted, err := s.decrypt(stack, b)
+	if err != nil {
+		return nil, err
+	}
 	d := &draft{bundle: b, warnings: warnings,
-		pins: func(string) bool { return true }, planned: ask.Images, given: ask.Secrets,
+		pins: func(string) bool { return true }, planned: ask.Images, given: append(decrypted, ask.Secrets...),
 		release: &api.Release{Stack: stack.Name, BundleHash: b.Hash, ParamsJson: params, Spec: stack},
 	}
 	if err := s.complete(ctx, d); err != nil {

@@ -87,6 +87,8 @@ type Server struct {
 	Metrics   func(context.Context) ([]byte, error)                 // returns this engine's metrics as text
 	Notify    func(context.Context, *api.Webhook, *api.Event) error // sends a webhook an event; nil: it can't
 	Logger    *slog.Logger
+
+	links links
 }
 
 // propose commits a command. It returns refusals with the code that clients act on.

@@ -76,8 +76,9 @@ func (s *Server) OpenTunnel(
 			return nil, err
 		}
 	}
+	runs := v.Version(t.ServiceId, t.Version).GetTask()
 	return connect.NewResponse(&api.OpenTunnelResponse{
-		Task: &api.TunnelTask{Id: t.Id, Node: n.GetName()},
+		Task: &api.TunnelTask{Id: t.Id, Node: n.GetName(), Stdin: runs.GetStdin(), Tty: runs.GetTty()},
 	}), nil
 }
 

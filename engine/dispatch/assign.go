@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -17,10 +18,11 @@ type sentTasks map[string]sent
 // distinguishes tasks that reuse an id: a service that was removed and created again counts its
 // attempts from 1.
 type sent struct {
-	created int64 // ns since 1970
-	desired api.TaskDesired
-	hold    bool
-	drained bool
+	created  int64 // ns since 1970
+	desired  api.TaskDesired
+	hold     bool
+	drained  bool
+	revision string
 }
 
 // update returns the assignments that bring the agent of node up to date with v, or nil if it is.
@@ -30,12 +32,12 @@ func (known sentTasks) update(v state.View, node string, open Opener, log *slog.
 	a := assigner{view: v, open: open, log: log}
 	tasks := v.TasksOn(node)
 	for _, t := range tasks {
-		was, is := known[t.Id], sent{t.CreatedAt.AsTime().UnixNano(), t.Desired, t.Hold, t.Drained}
+		was, is := known[t.Id], sent{t.CreatedAt.AsTime().UnixNano(), t.Desired, t.Hold, t.Drained, t.Revision.GetId()}
 		if was == is {
 			continue
 		}
 		known[t.Id] = is
-		m.Tasks = append(m.Tasks, a.assignment(t, was.created == is.created))
+		m.Tasks = append(m.Tasks, a.assignment(t, was.created == is.created && was.revision == is.revision))
 	}
 	known[""] = sent{} // marks that the full message was sent, even without tasks
 	if len(known) > len(tasks)+1 {
@@ -87,7 +89,8 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 	as.Mode, as.Ports = svc.Spec.Mode, svc.Spec.Ports
 	names := state.NamesOf(a.view, t)
 	as.Labels = names.FillMap(as.Labels)
-	as.Spec = names.FillSpec(a.view.Version(t.ServiceId, t.Version).GetTask())
+	as.Revision = t.Revision.GetId()
+	as.Spec = names.FillSpec(spec.Revised(a.view.Version(t.ServiceId, t.Version).GetTask(), t.Revision))
 	if run := svc.Run; len(run.GetCommand()) > 0 && run.Number == t.Run && as.Spec != nil {
 		as.Spec = proto.CloneOf(as.Spec)
 		as.Spec.Command = run.Command
@@ -111,7 +114,7 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 		if c := a.config(svc, ref); c != nil {
 			text := api.FillSecrets(names.Fill(string(c.Content)), values)
 			as.Files = append(as.Files, &api.TaskFile{
-				Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: []byte(text),
+				Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: []byte(text), OnChange: ref.OnChange,
 			})
 		}
 	}
@@ -187,7 +190,9 @@ func (a assigner) secret(svc *api.Service, ref *api.FileRef) *api.TaskFile {
 				a.log.Error("cannot decrypt a secret", "service", svc.Id, "secret", ref.Name, "error", err)
 				return nil
 			}
-			return &api.TaskFile{Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: value, Secret: true}
+			return &api.TaskFile{
+				Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: value, Secret: true, OnChange: ref.OnChange,
+			}
 		}
 	}
 	return nil

@@ -195,10 +195,11 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 		return nil
 	}
 	part := state.RotationOf(t)
+	task := v.Version(t.ServiceId, t.Version).GetTask()
 	return &api.Endpoint{
 		TaskId: t.Id, ServiceId: t.ServiceId, NodeId: t.NodeId, Address: t.Status.GetAddress(),
 		Draining: part == state.Draining, Starting: part == state.Out,
-		Version: t.Version, HostPorts: v.Version(t.ServiceId, t.Version).GetTask().GetHostPorts(),
+		Version: t.Version, HostPorts: task.GetHostPorts(), Resolvers: task.GetDns(),
 		Slot:      strings.TrimPrefix(t.SlotId, t.ServiceId+"."),
 		Addresses: byNetwork(v.Service(t.ServiceId).GetStack(), t.Addresses),
 	}

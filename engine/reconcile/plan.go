@@ -64,6 +64,7 @@ func Service(v state.View, svc *api.Service, followed state.Followed, now time.T
 	default:
 		s.reach()
 		s.slots()
+		s.reload()
 	}
 	s.drain()
 	s.collect()

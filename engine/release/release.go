@@ -283,6 +283,9 @@ func (p *plan) restored(s *api.ReleaseStep) (state, why string) {
 		}
 		return api.StepRestored, ""
 	}
+	if s.Action == api.ActionReload && status.Service(p.view, svc, p.now).State == api.ServiceReloading {
+		return api.StepRestoring, ""
+	}
 	ro := p.view.Rollout(svc.RolloutId)
 	if ro == nil || ro.Release != p.r.Number || s.Action != api.ActionRollout {
 		return api.StepRestored, ""

@@ -30,13 +30,17 @@ func fixedFilters(r Request) []filter {
 	fs := []filter{available}
 	fs = append(fs, runtimeFilter(r.Spec.GetRuntime()))
 	if len(r.Spec.GetSidecars()) > 0 {
-		fs = append(fs, sidecarFilter)
+		fs = append(fs, featureFilter((*api.RuntimeFacts).GetSidecars, "sidecars"))
 	}
 	if spec.Unchecked(r.Spec) {
-		fs = append(fs, uncheckedFilter)
+		fs = append(fs, featureFilter((*api.RuntimeFacts).GetImageHealth, "health.none()"))
 	}
 	if spec.HostSettings(r.Spec) {
-		fs = append(fs, hostSettingsFilter)
+		fs = append(fs, featureFilter((*api.RuntimeFacts).GetHostSettings,
+			"extra_hosts, group_add, pid, ipc and the mode of tmpfs"))
+	}
+	if spec.NeedsReloads(r.Spec) {
+		fs = append(fs, featureFilter((*api.RuntimeFacts).GetReloads, "on_change, dns, dns_search and stdin"))
 	}
 	if r.Networked {
 		fs = append(fs, planeFilter)
@@ -112,29 +116,14 @@ func runtimeFilter(name string) filter {
 	}
 }
 
-// sidecarFilter rejects nodes whose agent is too old to run sidecars, and would leave them out.
-func sidecarFilter(c *candidate) string {
-	if slices.ContainsFunc(c.Facts.GetRuntimes(), func(r *api.RuntimeFacts) bool { return r.Sidecars }) {
-		return ""
+// featureFilter rejects nodes whose agent is too old to have a feature, and would ignore its settings.
+func featureFilter(has func(*api.RuntimeFacts) bool, feature string) filter {
+	return func(c *candidate) string {
+		if slices.ContainsFunc(c.Facts.GetRuntimes(), has) {
+			return ""
+		}
+		return "has an older orch, without " + feature + "|have an older orch, without " + feature
 	}
-	return "has an older orch, without sidecars|have an older orch, without sidecars"
-}
-
-// uncheckedFilter rejects nodes whose agent is too old to know health.none(), and would never find the task ready.
-func uncheckedFilter(c *candidate) string {
-	if slices.ContainsFunc(c.Facts.GetRuntimes(), func(r *api.RuntimeFacts) bool { return r.ImageHealth }) {
-		return ""
-	}
-	return "has an older orch, without health.none()|have an older orch, without health.none()"
-}
-
-// hostSettingsFilter rejects nodes whose agent is too old to know extra_hosts and others, and would ignore them.
-func hostSettingsFilter(c *candidate) string {
-	if slices.ContainsFunc(c.Facts.GetRuntimes(), func(r *api.RuntimeFacts) bool { return r.HostSettings }) {
-		return ""
-	}
-	const text = " an older orch, without extra_hosts, group_add, pid, ipc and the mode of tmpfs"
-	return "has" + text + "|have" + text
 }
 
 // planeFilter rejects nodes without a data plane, unless the cluster has only one node.

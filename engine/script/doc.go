@@ -62,6 +62,8 @@
 //	    failure_continues_in_a_release TestReleaseIsAllOrNothing
 //	a rotated secret is a release, and returns to its earlier value with it:
 //	    secret_rotated
+//	tasks reload secrets in batches, and get the earlier value back if one of them fails:
+//	    secret_reloaded
 //	known problems of other orchestrators (by their issues):
 //	    pain_nomad_10882_rollback_skips_the_canary pain_nomad_3836_rollback_kills_nothing_healthy
 //	    pain_nomad_8439_replacements_are_of_the_stable_version pain_nomad_10098_never_three_versions

@@ -154,6 +154,9 @@ func (s *session) field(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec
 		svc.Job.StartingDeadline = d()
 	case "image":
 		svc.Task.Image = v
+	case "reloaded": // a secret, as below
+		setSecret(stack, svc, v)
+		svc.Task.Secrets[0].OnChange = "SIGHUP"
 	case "secret": // NAME:VALUE
 		setSecret(stack, svc, v)
 	case "runtime":

@@ -112,6 +112,11 @@ func (a *agent) next(w *World, v state.View, t *api.Task, st *api.TaskStatus) *a
 		}
 		return w.to(st, api.TaskState_TASK_STATE_STOPPED, "")
 	}
+	if st.StartedAt != nil && st.Revision != t.Revision.GetId() {
+		st = proto.CloneOf(st)
+		st.Revision, st.RevisionSince = t.Revision.GetId(), timestamppb.New(w.Now)
+		return st
+	}
 	if next, decided := w.fate(t).befalls(w, st); decided {
 		return next
 	}

@@ -69,6 +69,8 @@ func task(v state.View, before, after *api.Task) string {
 		}
 	case before.Desired != after.Desired:
 		text = "  " + after.Id + " stops: " + after.StopReason
+	case before.Revision.GetId() != after.Revision.GetId():
+		text = "  " + after.Id + " reloads"
 	case !before.Drained && after.Drained:
 		text = "  " + after.Id + " has drained"
 	case !before.Status.GetReady() && after.Status.GetReady():

@@ -189,7 +189,7 @@ func (s *ServicePlayed) judge(v state.View, rel *api.Release, ro *api.Rollout, n
 	case step.State == api.StepDone:
 		s.Outcome = map[string]string{
 			"create": "created", "remove": "removed", "change": "changed", "scale": "changed",
-			"rollout": "unchanged", "run": "succeeded",
+			"rollout": "unchanged", "run": "succeeded", "reload": "changed",
 		}[step.Action]
 	case step.State == api.StepRestored:
 		s.Outcome, s.Reason = "rolled_back", cmp.Or(s.Reason, rel.Reason)

@@ -244,8 +244,8 @@ func (w *World) NodeUp(n *api.Node) error {
 	}
 	if n.Facts.Runtimes == nil {
 		n.Facts.Runtimes = []*api.RuntimeFacts{
-			{Name: api.RuntimeDocker, Sidecars: true, ImageHealth: true, HostSettings: true},
-			{Name: api.RuntimeProcess, Sidecars: true, ImageHealth: true},
+			{Name: api.RuntimeDocker, Sidecars: true, ImageHealth: true, HostSettings: true, Reloads: true},
+			{Name: api.RuntimeProcess, Sidecars: true, ImageHealth: true, Reloads: true},
 		}
 	}
 	w.agents[n.Id] = &agent{node: n.Id, local: map[string]*api.TaskStatus{}}

@@ -11,8 +11,8 @@ import (
 // Changes returns what a change from old (nil: nothing runs) to new would do. The objects are in
 // the order: stack, services and jobs, networks, volumes, secrets, configs; within a kind by name.
 // The effect is "rollout" if tasks are replaced, "start" and "stop" if tasks are added or removed,
-// "in-place" if nothing restarts, and "keeps-value" if a secret won't get the length that it now
-// has.
+// "reload" if they reload files, "in-place" if they don't notice, and "keeps-value" if a secret won't get
+// the length that it now has.
 func Changes(old, new *api.StackSpec) []*api.Change {
 	if old == nil {
 		old = &api.StackSpec{}
@@ -105,6 +105,8 @@ func serviceEffect(old, new *api.ServiceSpec) string {
 		return "start"
 	case Version(old.Task) != Version(new.Task) || old.Mode != new.Mode:
 		return "rollout"
+	case !SameRevision(old, new):
+		return api.EffectReload
 	case new.Mode == api.ModeReplicated && new.Replicas > old.Replicas:
 		return "start"
 	case new.Mode == api.ModeReplicated && new.Replicas < old.Replicas:

@@ -83,6 +83,8 @@ func (w *writer) command(c *api.Command) error {
 		return w.removeWebhook(k.RemoveWebhook)
 	case *api.Command_MarkWebhook:
 		return w.markWebhook(k.MarkWebhook)
+	case *api.Command_AddOperatorKey:
+		return w.addOperatorKey(k.AddOperatorKey)
 	case *api.Command_PutLogin:
 		return w.putLogin(k.PutLogin)
 	case *api.Command_SetAlert:
@@ -153,5 +155,6 @@ func shallow(t *api.Task) *api.Task {
 		Failures: t.Failures, RolloutId: t.RolloutId, StopReason: t.StopReason, Run: t.Run, StopSince: t.StopSince,
 		Move: t.Move, Hold: t.Hold, Epoch: t.Epoch, Drained: t.Drained, Addresses: t.Addresses,
 		Unreachable: t.Unreachable, HoldWhy: t.HoldWhy, Note: t.Note, FailingSince: t.FailingSince,
+		Revision: t.Revision,
 	}
 }

@@ -78,6 +78,7 @@ func (w *writer) create(t *api.Task) {
 	w.put(slotTable, slot)
 	t = shallow(t)
 	t.CreatedAt = w.now
+	t.Revision, _ = w.Revision(w.Service(t.ServiceId), t.Version)
 	if full := w.attach(t); full != "" {
 		t.NodeId, t.Wait = "", &api.Wait{Reason: full, Since: w.now}
 		t.Status = &api.TaskStatus{TaskId: t.Id, State: api.TaskState_TASK_STATE_PENDING, StateSince: w.now}
@@ -104,6 +105,9 @@ func (w *writer) changeTask(c *api.TaskChange) {
 				TaskId: t.Id, State: api.TaskState_TASK_STATE_STOPPED, StateSince: w.now, Message: c.StopReason,
 			}
 		}
+	}
+	if c.Revision != nil {
+		t.Revision = c.Revision
 	}
 	if c.Move != "" {
 		t.Move = c.Move

@@ -95,7 +95,30 @@ func (w *writer) putOperator(o *api.Operator) error {
 	o.CreatedAt = w.now
 	if old := w.Operator(o.Name); old != nil {
 		o.CreatedAt = old.CreatedAt
+		if w.set >= keepsLogins && o.Login != "" && o.Login == old.Login {
+			o.OtherKeys = withKey(old.OtherKeys, old.KeyDigest)
+		}
 	}
+	w.put(operatorTable, o)
+	return nil
+}
+
+// keepsLogins is the command set since which an operator can be logged in at several places.
+const keepsLogins = 10
+
+// withKey returns the other keys of an operator with one more. The oldest of too many logins ends.
+func withKey(keys []string, key string) []string {
+	const most = 8
+	return append([]string{key}, keys[:min(len(keys), most-1)]...)
+}
+
+func (w *writer) addOperatorKey(m *api.AddOperatorKey) error {
+	o := w.Operator(m.GetName())
+	if o == nil || o.KeyDigest != m.KeyDigest {
+		return refuse(NotFound, "operator %q was removed", m.GetName())
+	}
+	o = proto.CloneOf(o)
+	o.OtherKeys = withKey(o.OtherKeys, m.OtherKey)
 	w.put(operatorTable, o)
 	return nil
 }

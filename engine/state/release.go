@@ -150,7 +150,7 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 // rolled out.
 func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, stopped bool) (action string) {
 	id := spec.ServiceID(r.Stack, s.Name)
-	if w.Version(id, version) == nil {
+	if w.Version(id, version) == nil || spec.Revision(s.Task) != nil { // a version has its newest revision
 		w.put(versionTable, &api.Version{Id: VersionID(id, version), ServiceId: id, Hash: version, Task: s.Task})
 	}
 	old := w.Service(id)
@@ -210,6 +210,10 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	}
 	if open && !begun { // changed back before the rollout started
 		w.endRollout(old, api.OutcomeSuperseded, "a newer release came")
+	}
+	if version == old.StableVersion && !spec.SameRevision(old.StableSpec, s) {
+		svc.Spec, svc.Release, svc.UpdatedAt = s, r.Number, w.now
+		return api.ActionReload
 	}
 	unproven := w.set >= judgesAll && old.StableSpec == nil
 	if same(old.Spec, s) {

@@ -196,7 +196,7 @@ func (v View) SecretUsers() map[string][]string {
 		}
 		for _, t := range v.TasksOf(svc.Id) {
 			if Live(t) {
-				for _, ref := range v.Version(svc.Id, t.Version).GetTask().GetSecrets() {
+				for _, ref := range spec.Revised(v.Version(svc.Id, t.Version).GetTask(), t.Revision).GetSecrets() {
 					used[ref.Digest] = true
 				}
 			}

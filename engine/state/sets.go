@@ -10,7 +10,7 @@ import (
 )
 
 // CommandSet is the newest command set that this binary knows.
-const CommandSet = 9
+const CommandSet = 10
 
 // sets maps each kind of command to its command set. A kind that is added later belongs to the next
 // set, and CommandSet is raised with it.
@@ -27,6 +27,7 @@ var sets = map[protoreflect.Name]uint32{
 	"start_run": keepsRuns, "cancel_run": keepsRuns,
 	"put_webhook": 8, "remove_webhook": 8, "mark_webhook": 8, "audited": 8,
 	"set_alert": 9, "put_login": 9,
+	"add_operator_key": keepsLogins,
 }
 
 // Set returns the command set that every voter has to know before c may be proposed: compare it
@@ -37,6 +38,9 @@ func Set(c *api.Command) uint32 {
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("kind"))
 	if kind == nil || sets[kind.Name()] == 0 {
 		return CommandSet + 1
+	}
+	if isSince10(c) {
+		return 10
 	}
 	if o := c.GetPutOperator(); len(o.GetStacks()) > 0 || o.GetLogin() != "" { // older engines would let it do more
 		return 9
@@ -110,4 +114,15 @@ func isSince8(s *api.StackSpec) bool {
 // isSince9 reports whether a stack has alerts, which older leaders would never raise.
 func isSince9(s *api.StackSpec) bool {
 	return slices.ContainsFunc(s.GetServices(), func(svc *api.ServiceSpec) bool { return len(svc.Alerts) > 0 })
+}
+
+// isSince10 reports whether a command has settings that older engines would ignore, or hash to another version.
+func isSince10(c *api.Command) bool {
+	s, hook := c.GetPutRelease().GetRelease().GetSpec(), c.GetPutWebhook()
+	return len(s.GetNotify()) > 0 || hook.GetJob()+hook.GetTemplate() != "" ||
+		c.GetPutRouteSettings().GetTracing() != nil ||
+		slices.ContainsFunc(s.GetServices(), func(svc *api.ServiceSpec) bool {
+			return spec.NeedsReloads(svc.GetTask()) ||
+				slices.ContainsFunc(svc.Alerts, func(a *api.AlertSpec) bool { return a.When != "" })
+		})
 }

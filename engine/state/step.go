@@ -190,7 +190,7 @@ func (w *writer) endRelease(r *api.Release, outcome, reason string) {
 		if old.Removed || !keeps {
 			continue
 		}
-		if outcome == api.OutcomeFailed && Step(r, old.Name).GetState() == api.StepFailed {
+		if outcome == api.OutcomeFailed && unproven(Step(r, old.Name)) {
 			continue
 		}
 		if old.StableSpec == old.Spec && old.StableRelease == old.Release {
@@ -205,6 +205,11 @@ func (w *writer) endRelease(r *api.Release, outcome, reason string) {
 		st.StableRelease = r.Number
 		w.put(stackTable, st)
 	}
+}
+
+// unproven reports whether a step of a failed release leaves its service with a spec that isn't known to work.
+func unproven(s *api.ReleaseStep) bool {
+	return s.GetState() == api.StepFailed || s.GetAction() == api.ActionReload && s.State != api.StepDone
 }
 
 // restoredRun returns the run of a job that is rolled back to a version. That version doesn't run again: its run counts

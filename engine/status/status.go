@@ -146,6 +146,14 @@ func (s *summary) judge() {
 		s.State, s.Failed, s.Reason = "failed", true, s.gaveUp
 		return
 	}
+	switch r := reconcile.Reloading(s.view, s.svc, s.now); {
+	case r.Failure != "" && s.svc.Version == s.svc.StableVersion: // else the version is judged, not its files
+		s.State, s.Failed, s.Reason = "failing", true, r.Failure
+		return
+	case r.Waits != "":
+		s.State, s.Reason = api.ServiceReloading, r.Waits
+		return
+	}
 	want := int(s.Want)
 	if s.waits != "" && s.live == 0 {
 		s.State, s.Reason = api.ServiceWaiting, s.waits

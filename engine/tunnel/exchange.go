@@ -216,6 +216,8 @@ func purpose(s *api.TunnelStart) string {
 			text += ", as " + k.Command.User
 		}
 		return text
+	case *api.TunnelStart_Attach:
+		return "attach"
 	case *api.TunnelStart_Port:
 		return fmt.Sprintf("port %d", k.Port.Port)
 	}

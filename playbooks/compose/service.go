@@ -32,8 +32,8 @@ type service struct {
 var order = strings.Fields(`image pull entrypoint command user workdir hostname mode replicas completions
 	parallelism retries ports routes aliases env networks mounts secrets configs health
 	depends_on restart resources constraints spread max_per_node update rollback sidecars
-	stop_signal stop_grace labels init tty read_only privileged cap_add cap_drop devices
-	gpus sysctls ulimits security_opt shm_size log extra_hosts group_add pid ipc`)
+	stop_signal stop_grace labels init stdin tty read_only privileged cap_add cap_drop devices
+	gpus sysctls ulimits security_opt shm_size log extra_hosts dns dns_search group_add pid ipc`)
 
 // declareServices creates the services, so that others can refer to them.
 func (im *importer) declareServices() {
@@ -231,7 +231,9 @@ func (im *importer) plain(s *service, key string, at []string, v any) {
 		s.args["stop_grace"] = im.duration(at, v)
 	case "init", "tty", "read_only", "privileged":
 		s.args[key] = im.bool(at, v)
-	case "cap_add", "cap_drop", "security_opt", "group_add":
+	case "stdin_open":
+		s.args["stdin"] = im.bool(at, v)
+	case "cap_add", "cap_drop", "security_opt", "group_add", "dns", "dns_search":
 		for _, x := range listOf(v) {
 			s.lists[key] = append(s.lists[key], part{value: scalar(x), at: im.place(at)})
 		}

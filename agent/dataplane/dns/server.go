@@ -2,10 +2,11 @@
 // and answers the tasks there. A service's name resolves to its virtual address,
 // "tasks.NAME" to its tasks in rotation, and "SLOT.NAME" to one task; each may be followed
 // by ".STACK", and has to be for services of other stacks. Other names are forwarded to the
-// host's own resolvers.
+// task's own resolvers, or else to the host's.
 package dns
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -52,7 +53,8 @@ type Server struct {
 	clients   map[string]*api.NameClient // by address
 	news      chan struct{}              // closed by the next call of Names
 	listening map[string]*listener       // by address
-	upstream  upstream
+	upstream  upstream                   // the host's resolvers
+	own       map[string]*upstream       // of clients that have their own, by resolversOf
 }
 
 // listener serves one address.
@@ -97,9 +99,14 @@ func (s *Server) replace(n *api.Names) (tried []chan struct{}) {
 	for _, z := range n.Zones {
 		s.zones[z.Network], s.gateways[z.Gateway] = newZone(z), z.Network
 	}
+	own := map[string]*upstream{}
 	for _, c := range n.Clients {
 		s.clients[c.Address] = c
+		if key := resolversOf(c); key != "" {
+			own[key] = cmp.Or(s.own[key], &upstream{exchange: s.upstream.exchange, fixed: c.Resolvers})
+		}
 	}
+	s.own = own
 	if s.news != nil {
 		close(s.news)
 	}
@@ -110,6 +117,8 @@ func (s *Server) replace(n *api.Names) (tried []chan struct{}) {
 	}
 	return tried
 }
+
+func resolversOf(c *api.NameClient) string { return strings.Join(c.GetResolvers(), " ") }
 
 // listen starts and stops listeners to match the zones; s.mu is held.
 func (s *Server) listen() {
@@ -217,7 +226,7 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg, from, gateway string) *
 	for {
 		s.mu.Lock()
 		zones, held, news := s.zonesOf(from, gateway)
-		stack := s.clients[from].GetStack()
+		stack, resolvers := s.clients[from].GetStack(), cmp.Or(s.own[resolversOf(s.clients[from])], &s.upstream)
 		s.mu.Unlock()
 		found := lookup(zones, stack, name)
 		if found == nil {
@@ -227,7 +236,7 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg, from, gateway string) *
 			if internal(zones) {
 				return failure(q, dns.RcodeNameError)
 			}
-			return s.upstream.ask(ctx, q, s.Resolvers)
+			return resolvers.ask(ctx, q, s.Resolvers)
 		}
 		if held && found.virtual {
 			select {

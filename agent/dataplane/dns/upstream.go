@@ -28,12 +28,13 @@ const (
 	mostAsking = 4096
 )
 
-// upstream forwards questions to the host's resolvers and caches their answers. Clients
+// upstream forwards questions to resolvers and caches their answers. Clients
 // that ask the same question wait for one answer.
 type upstream struct {
 	exchange func(ctx context.Context, q *dns.Msg, server string) *dns.Msg // nil: exchange
 	asked    singleflight.Group                                            // by question
 	asking   atomic.Int32
+	fixed    []string // IP addresses of the resolvers; nil: those of the host
 
 	mu      sync.Mutex
 	file    time.Time // modification time of the file when it was read
@@ -160,6 +161,9 @@ func (u *upstream) put(key dns.Question, a *dns.Msg, keep time.Duration) {
 
 // read returns the resolvers, and reads their file again if it has changed; u.mu is held.
 func (u *upstream) read(file string) []string {
+	if u.fixed != nil {
+		return withPort(u.fixed, port)
+	}
 	if file == "" {
 		file = "/etc/resolv.conf"
 	}
@@ -171,9 +175,13 @@ func (u *upstream) read(file string) []string {
 	if err != nil {
 		return u.servers
 	}
-	u.file, u.servers = info.ModTime(), nil
-	for _, s := range config.Servers {
-		u.servers = append(u.servers, net.JoinHostPort(s, config.Port))
-	}
+	u.file, u.servers = info.ModTime(), withPort(config.Servers, config.Port)
 	return u.servers
+}
+
+func withPort(hosts []string, port string) (all []string) {
+	for _, host := range hosts {
+		all = append(all, net.JoinHostPort(host, port))
+	}
+	return all
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"orch/engine/api"
 )
 
 // asked records the exchanges with each resolver, of which "10.0.0.1" never answers.
@@ -90,6 +92,24 @@ func TestSlowResolvers(t *testing.T) {
 		many("d.", dns.RcodeServerFailure)
 		if got := a.take(); got != "10.0.0.1 d." {
 			t.Errorf("a while later: %s", got)
+		}
+	})
+}
+
+// Tasks with resolvers of their own share neither the host's nor its cache.
+func TestOwnResolvers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var a asked
+		s := &Server{upstream: upstream{exchange: a.exchange, fixed: []string{"10.0.0.1"}}}
+		s.Names(&api.Names{
+			Zones:   []*api.Zone{{Network: "n", Gateway: "10.1.0.1", Subnet: "10.1.0.0/24"}},
+			Clients: []*api.NameClient{{Address: "10.1.0.2"}, {Address: "10.1.0.3", Resolvers: []string{"10.0.0.9"}}},
+		})
+		for _, from := range []string{"10.1.0.2", "10.1.0.3"} {
+			s.answer(t.Context(), new(dns.Msg).SetQuestion("a.test.", dns.TypeA), from, "10.1.0.1")
+		}
+		if got := a.take(); got != "10.0.0.1 a.test., 10.0.0.9 a.test." {
+			t.Errorf("asked %s", got)
 		}
 	})
 }

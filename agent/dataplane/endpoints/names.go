@@ -24,7 +24,7 @@ func (t *table) names(node string, local map[string]Local, settled map[string]bo
 		for _, n := range networks {
 			wanted[n] = t.networks[n] != nil
 			all.Clients = append(all.Clients, &api.NameClient{
-				Address: e.Addresses[n], Networks: networks, Held: !settled[id], Stack: stack,
+				Address: e.Addresses[n], Networks: networks, Held: !settled[id], Stack: stack, Resolvers: e.Resolvers,
 			})
 		}
 	}

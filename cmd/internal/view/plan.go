@@ -22,6 +22,7 @@ var effects = map[string]string{
 	api.EffectStop:       "tasks stop",
 	api.EffectRollout:    "tasks are replaced",
 	api.EffectInPlace:    "no task restarts",
+	api.EffectReload:     "tasks reload their files",
 	api.EffectNone:       "",
 	api.EffectKeepsValue: "keeps its value: the length only applies to a new one, from `orch secret rotate`",
 }

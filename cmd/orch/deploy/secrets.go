@@ -23,7 +23,7 @@ func givenSecrets(cmd *cobra.Command, all []*api.SecretSpec, dir string) (given 
 		var value []byte
 		source, where := s.GetSource(), ""
 		switch {
-		case source == nil:
+		case source == nil, source.Encrypted != nil:
 			continue
 		case source.Env != "":
 			value, where = []byte(os.Getenv(source.Env)), "the variable "+source.Env

@@ -43,11 +43,11 @@ with the task.`,
 		},
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		start, err := o.command(args[1:])
+		c, err := o.command(args[1:])
 		if err != nil {
 			return err
 		}
-		return run(cmd, client, args[0], start)
+		return run(cmd, client, &api.TunnelStart{Target: args[0], What: &api.TunnelStart_Command{Command: c}})
 	})
 	f := cmd.Flags()
 	f.SetInterspersed(false) // what follows the task belongs to the command

@@ -23,9 +23,10 @@ import (
 // maxInterrupts is how many times SIGINT or SIGTERM are passed on to a command before orch gives up on it.
 const maxInterrupts = 2
 
-// run runs a command in a task, connected to this process's streams, and returns its exit code as an error.
-func run(cmd *cobra.Command, client clients.Cluster, target string, c *api.TunnelCommand) error {
-	start := &api.TunnelStart{Target: target, What: &api.TunnelStart_Command{Command: c}}
+// run connects this process's streams with a command in a task, or with the task's own program, and returns the exit
+// code of that as an error.
+func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) error {
+	target, c := start.Target, start.GetCommand()
 	l, err := tunnels.Open(cmd.Context(), client, start)
 	if err != nil {
 		return err
@@ -34,7 +35,11 @@ func run(cmd *cobra.Command, client clients.Cluster, target string, c *api.Tunne
 	if _, attempt := cutTask(target); !attempt && !strings.HasPrefix(l.Task.Id, target+"#") {
 		fmt.Fprintf(cmd.ErrOrStderr(), "orch: in %s on node %s\n", l.Task.Id, l.Task.Node)
 	}
-	interrupted, stop := passSignals(l, c.Terminal != nil) // first, as a signal would end this process in raw mode
+	attached := c == nil
+	if attached {
+		c = attachedStreams(cmd, l)
+	}
+	interrupted, stop := passSignals(l, c.Terminal != nil || attached) // first: in raw mode, no signal may end orch
 	defer stop()
 	reset := func() {}
 	if c.Terminal != nil && c.Stdin {
@@ -64,6 +69,9 @@ func run(cmd *cobra.Command, client clients.Cluster, target string, c *api.Tunne
 	case <-printed:
 	case <-interrupted:
 		reset()
+		if attached {
+			return nil
+		}
 		return cli.Exit(130, "orch: interrupted")
 	}
 	switch {
@@ -72,6 +80,9 @@ func run(cmd *cobra.Command, client clients.Cluster, target string, c *api.Tunne
 	case err != nil:
 		reset()
 		return err
+	case result.TaskEnded && attached:
+		reset()
+		return cli.Exit(int(result.ExitCode), fmt.Sprintf("orch: %s has ended", l.Task.Id))
 	case result.TaskEnded:
 		reset()
 		return cli.Exit(int(result.ExitCode), fmt.Sprintf("orch: %s ended, and the command with it", l.Task.Id))

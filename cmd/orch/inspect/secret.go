@@ -23,7 +23,7 @@ func secretCommand() *cobra.Command {
 Their values are encrypted in the log and on disk and can't be read back; tasks
 get them as files on tmpfs, or in their environment.`,
 	}
-	cmd.AddCommand(secretCreate(), secretRotate(), secretLs(), secretInspect(), secretRm())
+	cmd.AddCommand(secretCreate(), secretRotate(), secretLs(), secretInspect(), secretRm(), secretRecipient())
 	return cmd
 }
 
@@ -127,6 +127,26 @@ func secretRm() *cobra.Command {
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			_, err := client.RemoveSecret(cmd.Context(), connect.NewRequest(&api.RemoveSecretRequest{Name: args[0]}))
 			return cli.Report(cmd, err, "Secret %s is removed.", args[0])
+		}),
+	}
+}
+
+func secretRecipient() *cobra.Command {
+	return &cobra.Command{
+		Use: "recipient STACK", Short: "Print the public key for a stack's encrypted files",
+		Long: `Print the public key with which age or SOPS encrypts files for a stack, also
+for one that isn't deployed yet. Such files can be in your repository; playbooks
+read them with secret(NAME, encrypted = FILE). Only the engines have the private
+key: to edit a file later, add a recipient of your own.`,
+		Example: `  age -r $(orch secret recipient shop) -o token.age token.txt
+  sops encrypt --age $(orch secret recipient shop) -i secrets.yaml`,
+		Args: cli.Exactly("a stack"),
+		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+			r, err := client.GetRecipient(cmd.Context(), connect.NewRequest(&api.GetRecipientRequest{Stack: args[0]}))
+			if err == nil {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), r.Msg.Recipient)
+			}
+			return err
 		}),
 	}
 }

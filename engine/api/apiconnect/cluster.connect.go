@@ -137,6 +137,9 @@ const (
 	// ClusterServiceRemoveSecretProcedure is the fully-qualified name of the ClusterService's
 	// RemoveSecret RPC.
 	ClusterServiceRemoveSecretProcedure = "/orch.v1.ClusterService/RemoveSecret"
+	// ClusterServiceGetRecipientProcedure is the fully-qualified name of the ClusterService's
+	// GetRecipient RPC.
+	ClusterServiceGetRecipientProcedure = "/orch.v1.ClusterService/GetRecipient"
 	// ClusterServiceRotateSecretProcedure is the fully-qualified name of the ClusterService's
 	// RotateSecret RPC.
 	ClusterServiceRotateSecretProcedure = "/orch.v1.ClusterService/RotateSecret"
@@ -214,6 +217,9 @@ const (
 	ClusterServiceGetLoginProcedure = "/orch.v1.ClusterService/GetLogin"
 	// ClusterServiceSetLoginProcedure is the fully-qualified name of the ClusterService's SetLogin RPC.
 	ClusterServiceSetLoginProcedure = "/orch.v1.ClusterService/SetLogin"
+	// ClusterServiceCreateLoginLinkProcedure is the fully-qualified name of the ClusterService's
+	// CreateLoginLink RPC.
+	ClusterServiceCreateLoginLinkProcedure = "/orch.v1.ClusterService/CreateLoginLink"
 	// ClusterServiceBackupProcedure is the fully-qualified name of the ClusterService's Backup RPC.
 	ClusterServiceBackupProcedure = "/orch.v1.ClusterService/Backup"
 )
@@ -275,6 +281,8 @@ type ClusterServiceClient interface {
 	PutSecret(context.Context, *connect.Request[api.PutSecretRequest]) (*connect.Response[api.PutSecretResponse], error)
 	ListSecrets(context.Context, *connect.Request[api.ListSecretsRequest]) (*connect.Response[api.ListSecretsResponse], error)
 	RemoveSecret(context.Context, *connect.Request[api.RemoveSecretRequest]) (*connect.Response[api.RemoveSecretResponse], error)
+	// GetRecipient returns the public key for which the files of a stack are encrypted.
+	GetRecipient(context.Context, *connect.Request[api.GetRecipientRequest]) (*connect.Response[api.GetRecipientResponse], error)
 	// RotateSecret gives a secret another value, as a release of each stack that uses it.
 	RotateSecret(context.Context, *connect.Request[api.RotateSecretRequest]) (*connect.Response[api.RotateSecretResponse], error)
 	// ListRoutes returns the routes of all services, with their certificates.
@@ -320,6 +328,8 @@ type ClusterServiceClient interface {
 	// GetLogin returns what operators need to log in.
 	GetLogin(context.Context, *connect.Request[api.GetLoginRequest]) (*connect.Response[api.LoginInfo], error)
 	SetLogin(context.Context, *connect.Request[api.SetLoginRequest]) (*connect.Response[api.SetLoginResponse], error)
+	// CreateLoginLink returns a key with which an operator can log in once, elsewhere.
+	CreateLoginLink(context.Context, *connect.Request[api.CreateLoginLinkRequest]) (*connect.Response[api.CreateLoginLinkResponse], error)
 	// Backup streams all that a restore needs: the cluster's state and keys.
 	Backup(context.Context, *connect.Request[api.BackupRequest]) (*connect.ServerStreamForClient[api.BackupChunk], error)
 }
@@ -563,6 +573,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("RemoveSecret")),
 			connect.WithClientOptions(opts...),
 		),
+		getRecipient: connect.NewClient[api.GetRecipientRequest, api.GetRecipientResponse](
+			httpClient,
+			baseURL+ClusterServiceGetRecipientProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("GetRecipient")),
+			connect.WithClientOptions(opts...),
+		),
 		rotateSecret: connect.NewClient[api.RotateSecretRequest, api.RotateSecretResponse](
 			httpClient,
 			baseURL+ClusterServiceRotateSecretProcedure,
@@ -731,6 +747,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("SetLogin")),
 			connect.WithClientOptions(opts...),
 		),
+		createLoginLink: connect.NewClient[api.CreateLoginLinkRequest, api.CreateLoginLinkResponse](
+			httpClient,
+			baseURL+ClusterServiceCreateLoginLinkProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CreateLoginLink")),
+			connect.WithClientOptions(opts...),
+		),
 		backup: connect.NewClient[api.BackupRequest, api.BackupChunk](
 			httpClient,
 			baseURL+ClusterServiceBackupProcedure,
@@ -780,6 +802,7 @@ type clusterServiceClient struct {
 	putSecret        *connect.Client[api.PutSecretRequest, api.PutSecretResponse]
 	listSecrets      *connect.Client[api.ListSecretsRequest, api.ListSecretsResponse]
 	removeSecret     *connect.Client[api.RemoveSecretRequest, api.RemoveSecretResponse]
+	getRecipient     *connect.Client[api.GetRecipientRequest, api.GetRecipientResponse]
 	rotateSecret     *connect.Client[api.RotateSecretRequest, api.RotateSecretResponse]
 	listRoutes       *connect.Client[api.ListRoutesRequest, api.ListRoutesResponse]
 	retryRoute       *connect.Client[api.RetryRouteRequest, api.RetryRouteResponse]
@@ -808,6 +831,7 @@ type clusterServiceClient struct {
 	login            *connect.Client[api.LoginRequest, api.OperatorCredentials]
 	getLogin         *connect.Client[api.GetLoginRequest, api.LoginInfo]
 	setLogin         *connect.Client[api.SetLoginRequest, api.SetLoginResponse]
+	createLoginLink  *connect.Client[api.CreateLoginLinkRequest, api.CreateLoginLinkResponse]
 	backup           *connect.Client[api.BackupRequest, api.BackupChunk]
 }
 
@@ -1001,6 +1025,11 @@ func (c *clusterServiceClient) RemoveSecret(ctx context.Context, req *connect.Re
 	return c.removeSecret.CallUnary(ctx, req)
 }
 
+// GetRecipient calls orch.v1.ClusterService.GetRecipient.
+func (c *clusterServiceClient) GetRecipient(ctx context.Context, req *connect.Request[api.GetRecipientRequest]) (*connect.Response[api.GetRecipientResponse], error) {
+	return c.getRecipient.CallUnary(ctx, req)
+}
+
 // RotateSecret calls orch.v1.ClusterService.RotateSecret.
 func (c *clusterServiceClient) RotateSecret(ctx context.Context, req *connect.Request[api.RotateSecretRequest]) (*connect.Response[api.RotateSecretResponse], error) {
 	return c.rotateSecret.CallUnary(ctx, req)
@@ -1141,6 +1170,11 @@ func (c *clusterServiceClient) SetLogin(ctx context.Context, req *connect.Reques
 	return c.setLogin.CallUnary(ctx, req)
 }
 
+// CreateLoginLink calls orch.v1.ClusterService.CreateLoginLink.
+func (c *clusterServiceClient) CreateLoginLink(ctx context.Context, req *connect.Request[api.CreateLoginLinkRequest]) (*connect.Response[api.CreateLoginLinkResponse], error) {
+	return c.createLoginLink.CallUnary(ctx, req)
+}
+
 // Backup calls orch.v1.ClusterService.Backup.
 func (c *clusterServiceClient) Backup(ctx context.Context, req *connect.Request[api.BackupRequest]) (*connect.ServerStreamForClient[api.BackupChunk], error) {
 	return c.backup.CallServerStream(ctx, req)
@@ -1203,6 +1237,8 @@ type ClusterServiceHandler interface {
 	PutSecret(context.Context, *connect.Request[api.PutSecretRequest]) (*connect.Response[api.PutSecretResponse], error)
 	ListSecrets(context.Context, *connect.Request[api.ListSecretsRequest]) (*connect.Response[api.ListSecretsResponse], error)
 	RemoveSecret(context.Context, *connect.Request[api.RemoveSecretRequest]) (*connect.Response[api.RemoveSecretResponse], error)
+	// GetRecipient returns the public key for which the files of a stack are encrypted.
+	GetRecipient(context.Context, *connect.Request[api.GetRecipientRequest]) (*connect.Response[api.GetRecipientResponse], error)
 	// RotateSecret gives a secret another value, as a release of each stack that uses it.
 	RotateSecret(context.Context, *connect.Request[api.RotateSecretRequest]) (*connect.Response[api.RotateSecretResponse], error)
 	// ListRoutes returns the routes of all services, with their certificates.
@@ -1248,6 +1284,8 @@ type ClusterServiceHandler interface {
 	// GetLogin returns what operators need to log in.
 	GetLogin(context.Context, *connect.Request[api.GetLoginRequest]) (*connect.Response[api.LoginInfo], error)
 	SetLogin(context.Context, *connect.Request[api.SetLoginRequest]) (*connect.Response[api.SetLoginResponse], error)
+	// CreateLoginLink returns a key with which an operator can log in once, elsewhere.
+	CreateLoginLink(context.Context, *connect.Request[api.CreateLoginLinkRequest]) (*connect.Response[api.CreateLoginLinkResponse], error)
 	// Backup streams all that a restore needs: the cluster's state and keys.
 	Backup(context.Context, *connect.Request[api.BackupRequest], *connect.ServerStream[api.BackupChunk]) error
 }
@@ -1487,6 +1525,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("RemoveSecret")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceGetRecipientHandler := connect.NewUnaryHandler(
+		ClusterServiceGetRecipientProcedure,
+		svc.GetRecipient,
+		connect.WithSchema(clusterServiceMethods.ByName("GetRecipient")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceRotateSecretHandler := connect.NewUnaryHandler(
 		ClusterServiceRotateSecretProcedure,
 		svc.RotateSecret,
@@ -1655,6 +1699,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("SetLogin")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceCreateLoginLinkHandler := connect.NewUnaryHandler(
+		ClusterServiceCreateLoginLinkProcedure,
+		svc.CreateLoginLink,
+		connect.WithSchema(clusterServiceMethods.ByName("CreateLoginLink")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceBackupHandler := connect.NewServerStreamHandler(
 		ClusterServiceBackupProcedure,
 		svc.Backup,
@@ -1739,6 +1789,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceListSecretsHandler.ServeHTTP(w, r)
 		case ClusterServiceRemoveSecretProcedure:
 			clusterServiceRemoveSecretHandler.ServeHTTP(w, r)
+		case ClusterServiceGetRecipientProcedure:
+			clusterServiceGetRecipientHandler.ServeHTTP(w, r)
 		case ClusterServiceRotateSecretProcedure:
 			clusterServiceRotateSecretHandler.ServeHTTP(w, r)
 		case ClusterServiceListRoutesProcedure:
@@ -1795,6 +1847,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceGetLoginHandler.ServeHTTP(w, r)
 		case ClusterServiceSetLoginProcedure:
 			clusterServiceSetLoginHandler.ServeHTTP(w, r)
+		case ClusterServiceCreateLoginLinkProcedure:
+			clusterServiceCreateLoginLinkHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupProcedure:
 			clusterServiceBackupHandler.ServeHTTP(w, r)
 		default:
@@ -1958,6 +2012,10 @@ func (UnimplementedClusterServiceHandler) RemoveSecret(context.Context, *connect
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.RemoveSecret is not implemented"))
 }
 
+func (UnimplementedClusterServiceHandler) GetRecipient(context.Context, *connect.Request[api.GetRecipientRequest]) (*connect.Response[api.GetRecipientResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.GetRecipient is not implemented"))
+}
+
 func (UnimplementedClusterServiceHandler) RotateSecret(context.Context, *connect.Request[api.RotateSecretRequest]) (*connect.Response[api.RotateSecretResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.RotateSecret is not implemented"))
 }
@@ -2068,6 +2126,10 @@ func (UnimplementedClusterServiceHandler) GetLogin(context.Context, *connect.Req
 
 func (UnimplementedClusterServiceHandler) SetLogin(context.Context, *connect.Request[api.SetLoginRequest]) (*connect.Response[api.SetLoginResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.SetLogin is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) CreateLoginLink(context.Context, *connect.Request[api.CreateLoginLinkRequest]) (*connect.Response[api.CreateLoginLinkResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.CreateLoginLink is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) Backup(context.Context, *connect.Request[api.BackupRequest], *connect.ServerStream[api.BackupChunk]) error {

@@ -96,6 +96,14 @@ func main() {
 				}
 			}
 			fmt.Println(arg)
+		case "hup": // waits for it, as a shell would
+			if signal.Ignored(syscall.SIGHUP) {
+				must(fmt.Errorf("%s is ignored from the start", syscall.SIGHUP))
+			}
+			c := make(chan os.Signal, 1)
+			signal.Notify(c, syscall.SIGHUP)
+			fmt.Println("ready")
+			<-c
 		case "deaf":
 			signal.Ignore(syscall.SIGTERM, syscall.SIGINT)
 		case "count":

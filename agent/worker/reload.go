@@ -1,0 +1,70 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/agent/task"
+	"orch/engine/api"
+	"orch/engine/wake"
+)
+
+// signalWithin is how long a runtime may take to send a signal.
+const signalWithin = 10 * time.Second
+
+// revisions returns the revision that the task should have, and the id of the one that it has.
+func (a *actor) revisions() (wanted task.Revision, has string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.revision, a.status.Revision
+}
+
+// reloads keeps the files of a running task up to date until ctx ends.
+func (a *actor) reloads(ctx context.Context) {
+	var loaded []*api.TaskFile // nil: unknown
+	failed := false            // the files may be of any revision
+	for ctx.Err() == nil {
+		wanted, has := a.revisions()
+		if wanted.ID != has || failed {
+			err := a.load(ctx, wanted, wanted.Signals(loaded))
+			if failed = err != nil; failed {
+				loaded = nil
+				a.update(func(s *api.TaskStatus) { s.ReloadError = err.Error() })
+				wake.Sleep(ctx, retry)
+				continue
+			}
+		}
+		loaded = wanted.Files
+		select {
+		case <-ctx.Done():
+		case <-a.revised.C():
+		}
+	}
+}
+
+// load writes the files of a revision, sends signals, and reports that. Sidecars get the files, but no signals.
+func (a *actor) load(ctx context.Context, r task.Revision, signals []string) error {
+	if len(r.Files) != len(a.t.Files) {
+		return errors.New("the engine did not send all of its files: the leader's log has the reason")
+	}
+	if err := a.runtime.Rewrite(a.t.ID, r.Files); err != nil {
+		return err
+	}
+	a.sidecars.fetch() // assigns the files to them, too
+	// A task that dies of the signal ends ctx, and has to be reported with the revision that it died of.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), signalWithin)
+	defer cancel()
+	if task.MainID(a.t.ID) != a.t.ID {
+		signals = nil
+	}
+	for _, signal := range signals {
+		if err := a.runtime.Signal(ctx, a.t.ID, signal); err != nil {
+			return err
+		}
+	}
+	a.update(func(s *api.TaskStatus) { s.Revision, s.RevisionSince, s.ReloadError = r.ID, timestamppb.Now(), "" })
+	return nil
+}

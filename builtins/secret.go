@@ -1,0 +1,119 @@
+package builtins
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"go.starlark.net/starlark"
+
+	"orch/engine/api"
+)
+
+const (
+	secretOutside   = "use from_env, from_file or from_command, or `orch secret create` and external = True"
+	secretElsewhere = "a playbook must not contain a secret's value; " + secretOutside
+)
+
+var secretFunc = &Func{
+	Name: "secret",
+	Doc: "A secret, which tasks get as a file in memory, or in their environment.\n" +
+		"Attributes: .name, .path (of its file, for services that list it in secrets), .value and .url_value.\n" +
+		"env and configs may contain .value, which is filled in when a task gets its node; " +
+		"env = {\"PASSWORD\": password} is short for it. .url_value is the same, percent-encoded for a URL. " +
+		"Newlines at the end of the value are left out.\n" +
+		"The value never appears in a plan, a log or the playbook. But `docker inspect` shows the environment of " +
+		"containers, and programs may log it: prefer the file if the program can read one.",
+	Returns: "secret",
+	Params: []Param{
+		{Name: "name", Kind: textKind, Position: true,
+			Doc: "Name in the stack; of an external secret, its name in the cluster."},
+		{Name: "generate", Kind: intKind(8, 1024), Default: "None",
+			Doc: "Generate a random value of this many letters and digits, once: changing the number keeps the " +
+				"value, `orch secret rotate` creates a new one."},
+		{Name: "external", Kind: boolKind, Default: "False",
+			Doc: "It was created beforehand with `orch secret create`."},
+		{Name: "from_env", Kind: textKind, Default: "None",
+			Doc: "`orch run` takes the value from this environment variable. A new value is rolled out like any " +
+				"other change. If the variable isn't set, the secret keeps its value."},
+		{Name: "from_file", Kind: textKind, Default: "None",
+			Doc: "`orch run` reads the value from this file, whose path starts at the playbook's folder. The " +
+				"file isn't part of the bundle."},
+		{Name: "from_command", Kind: list(textKind), Default: "[]",
+			Doc: "`orch run` runs this program in the playbook's folder and takes its output: " +
+				`["sops", "-d", "--extract", '["db"]', "secrets.yaml"].`},
+		{Name: "encrypted", Kind: textKind, Default: "None",
+			Doc: "A file of the bundle that age or SOPS has encrypted for `orch secret recipient STACK`. The engines " +
+				"decrypt it, so whoever deploys needs no key."},
+		{Name: "key", Kind: textKind, Default: "None",
+			Doc: `Which value of a file of SOPS (YAML, JSON or dotenv), such as "db.password".`},
+		{Name: "path", Kind: targetKind, Default: "None", Doc: "Path in the task; None means /run/secrets/NAME."},
+		{Name: "mode", Kind: intKind(0, 0o777), Default: "0o400", Doc: "Permissions of the file."},
+		onChangeParam,
+	},
+	Elsewhere: map[string]string{
+		"value":       secretElsewhere,
+		"content":     secretElsewhere,
+		"environment": "use from_env",
+		"file":        "use from_file",
+	},
+	Example: `password = secret("db-password", generate = 32)
+web = service("web", image = "app:2", env = {"DATABASE_URL": "postgres://app:%s@db/app" % password.url_value})`,
+	build: func(c *call) (starlark.Value, error) {
+		s := &api.SecretSpec{
+			Name: c.objectName(), Generate: int32(c.int("generate")), External: c.bool("external"), Origin: c.origin(),
+		}
+		ways := 0
+		for _, p := range []string{"generate", "from_env", "from_file", "encrypted"} {
+			if c.has(p) && c.values[c.indexOf(p)] != nil {
+				ways++
+			}
+		}
+		for _, given := range []bool{s.External, len(c.strings("from_command")) > 0} {
+			if given {
+				ways++
+			}
+		}
+		if !c.bad && ways != 1 {
+			c.errorf("", "where does the value come from? Use one of generate, external, encrypted, from_env, "+
+				"from_file and from_command")
+		}
+		if source := (&api.SecretSource{
+			Env: c.str("from_env"), File: c.str("from_file"), Command: c.strings("from_command"),
+		}); source.Env+source.File != "" || len(source.Command) > 0 {
+			s.Source = source
+		}
+		if s.Source != nil && strings.HasPrefix(c.at.Filename(), "@") {
+			c.errorf("", "a package can't read your environment or files, nor run commands: declare it in the playbook")
+		}
+		if c.str("encrypted") != "" {
+			s.Source = &api.SecretSource{Encrypted: c.encryptedFile()}
+		} else if c.str("key") != "" {
+			c.errorf("key", "key names a value in a file of SOPS: add encrypted = FILE")
+		}
+		ref := c.fileRef(s.Name, c.filePath("/run/secrets/"+s.Name))
+		attrs := fileAttrs(ref)
+		attrs["value"] = starlark.String(api.SecretPlaceholder(s.Name, false))
+		attrs["url_value"] = starlark.String(api.SecretPlaceholder(s.Name, true))
+		return c.made("secret", s.Name, &content{spec: s, ref: ref}, attrs), nil
+	},
+}
+
+// encryptedFile adds the file with a secret's value to the bundle.
+func (c *call) encryptedFile() *api.EncryptedFile {
+	f := &api.EncryptedFile{Path: c.str("encrypted"), Key: c.str("key")}
+	text, ok := c.readFile("encrypted", f.Path)
+	f.Digest = fmt.Sprintf("%x", sha256.Sum256([]byte(text)))
+	age := strings.HasPrefix(text, "age-encryption.org/") ||
+		strings.HasPrefix(strings.TrimSpace(text), "-----BEGIN AGE ENCRYPTED FILE-----")
+	switch {
+	case !ok:
+	case age && f.Key != "":
+		c.errorf("key", "%s is a file of age, which has one value: leave key out", f.Path)
+	case !age && !strings.Contains(text, "ENC[AES256_GCM,"): // before the cluster gets it
+		c.errorf("encrypted", "%s is not encrypted with age or SOPS; `orch secret recipient --help` shows how", f.Path)
+	case !age && f.Key == "":
+		c.errorf("encrypted", `%s is a file of SOPS: name a value in it, as in key = "db.password"`, f.Path)
+	}
+	return f
+}

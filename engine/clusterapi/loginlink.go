@@ -1,0 +1,97 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/ca"
+)
+
+// linkLife is how long the key of a login link is valid.
+const linkLife = 10 * time.Minute
+
+// links has the login links that weren't used yet, the newest one of each operator. Only the leader that created a link
+// knows it, so it can't be used twice.
+type links struct {
+	mu    sync.Mutex
+	byKey map[string]link
+}
+
+type link struct {
+	operator *api.Operator
+	until    time.Time
+}
+
+// add returns the key of a new link.
+func (l *links) add(o *api.Operator) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byKey == nil {
+		l.byKey = map[string]link{}
+	}
+	maps.DeleteFunc(l.byKey, func(_ string, old link) bool { return old.operator.Name == o.Name })
+	key := rand.Text()
+	l.byKey[key] = link{o, time.Now().Add(linkLife)}
+	return key
+}
+
+// take returns the operator of a link, once, or nil.
+func (l *links) take(key string) *api.Operator {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	found := l.byKey[key]
+	delete(l.byKey, key)
+	if time.Now().After(found.until) {
+		return nil
+	}
+	return found.operator
+}
+
+// CreateLoginLink returns a key with which an operator can log in once, elsewhere. A login can't create one, as it
+// would never end then.
+func (s *Server) CreateLoginLink(
+	ctx context.Context, r *connect.Request[api.CreateLoginLinkRequest],
+) (*connect.Response[api.CreateLoginLinkResponse], error) {
+	v, by := s.Store.View(), ca.From(ctx)
+	name := cmp.Or(r.Msg.Operator, by.ID)
+	caller, o := v.Operator(by.ID), v.Operator(name)
+	switch {
+	case !by.Local && (caller.GetKeyDigest() != by.Key || name != by.ID && caller.GetRole() != api.RoleAdmin):
+		return nil, connect.NewError(connect.CodePermissionDenied,
+			fmt.Errorf("only an admin, or %q with its own certificate, may create this link", name))
+	case o == nil && r.Msg.Operator == "":
+		return nil, invalid("name the operator whose rights the link has: `orch operator ls` lists them")
+	case o == nil:
+		return nil, notFound(v, "operator", name)
+	case o.Login != "":
+		return nil, invalid("operator %q logs in with an account and needs no link", name)
+	}
+	if err := s.record(ctx, "create a login link", "operator "+name, ""); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&api.CreateLoginLinkResponse{Key: s.links.add(o)}), nil
+}
+
+// loginByLink gives the operator of a link a certificate for a further key, whose digest is given.
+func (s *Server) loginByLink(
+	ctx context.Context, r *api.LoginRequest, key string,
+) (*connect.Response[api.OperatorCredentials], error) {
+	o := s.links.take(r.LinkKey)
+	if o == nil {
+		return nil, connect.NewError(connect.CodeUnauthenticated, errors.New("this link was used or has expired"))
+	}
+	add := &api.AddOperatorKey{Name: o.Name, KeyDigest: o.KeyDigest, OtherKey: key}
+	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_AddOperatorKey{AddOperatorKey: add}}); err != nil {
+		return nil, err
+	}
+	return s.credentials(o, r.Csr, loginLife)
+}
