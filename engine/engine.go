@@ -20,6 +20,7 @@ import (
 	"orch/engine/datadir"
 	"orch/engine/dispatch"
 	"orch/engine/enroll"
+	"orch/engine/event"
 	"orch/engine/fitness"
 	"orch/engine/rollout"
 	"orch/engine/seal"
@@ -58,7 +59,7 @@ type Engine struct {
 	peers         *http.Transport
 	enroll        *enroll.Server
 	dispatcher    *dispatch.Dispatcher
-	history       *clusterapi.Ring
+	history       *event.Ring
 	serving       atomic.Bool // it leads and is ready to serve
 	ready         chan struct{}
 	readyOnce     sync.Once
@@ -80,7 +81,7 @@ func Open(ctx context.Context, cfg Config) (e *Engine, err error) {
 			"it can't go on under its old identity; `orch node rm` it, "+
 			"then `orch cluster leave --force` and join here", cfg.Folder.Dir)
 	}
-	e = &Engine{cfg: cfg, id: cfg.Folder.ID, history: clusterapi.NewRing(), ready: make(chan struct{})}
+	e = &Engine{cfg: cfg, id: cfg.Folder.ID, history: event.NewRing(), ready: make(chan struct{})}
 	opened := e // `return nil, err` overwrites e
 	defer func() {
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/ca"
 	"orch/engine/enroll"
+	"orch/engine/event"
 	"orch/engine/rollout"
 	"orch/engine/seal"
 	"orch/engine/state"
@@ -78,7 +79,7 @@ type Server struct {
 	LogSource LogSource
 	Nodes     Nodes
 	Key       seal.Key
-	History   *Ring
+	History   *event.Ring
 	Version   string
 	Enroll    *enroll.Server
 	Engines   Engines

@@ -1,4 +1,4 @@
-package clusterapi_test
+package event_test
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/clusterapi"
+	"orch/engine/event"
 	"orch/engine/state"
 )
 
@@ -19,7 +19,7 @@ func joined(i int) state.Change {
 }
 
 func TestRing(t *testing.T) {
-	r := clusterapi.NewRing()
+	r := event.NewRing()
 	events, next, more := r.Since(0)
 	if len(events) != 0 || next != 0 {
 		t.Fatal(events, next)
@@ -115,7 +115,7 @@ func TestDescribe(t *testing.T) {
 		},
 	} {
 		got := ""
-		for _, e := range clusterapi.Describe(state.Delta{Before: c.before, After: c.after}) {
+		for _, e := range event.Describe(state.Delta{Before: c.before, After: c.after}) {
 			got += e.Type + " " + e.Message
 		}
 		if got != c.want {

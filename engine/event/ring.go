@@ -1,0 +1,86 @@
+package event
+
+import (
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// ringSize is the number of events that a Ring holds.
+const ringSize = 4096
+
+// Ring holds the newest events. Its methods may be called concurrently.
+type Ring struct {
+	mu   sync.Mutex
+	all  []*api.Event  // oldest first
+	next uint64        // number of the next event ever
+	news chan struct{} // closed and replaced when events are added
+}
+
+// NewRing returns an empty ring.
+func NewRing() *Ring { return &Ring{news: make(chan struct{})} }
+
+// Add appends the events of applied log entries.
+func (r *Ring) Add(changes []state.Change) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before := r.next
+	for _, c := range changes {
+		for _, d := range c.Deltas {
+			for _, e := range Describe(d) {
+				e.Time, e.Index = timestamppb.New(c.Time), c.Index
+				r.all = append(r.all, e)
+				r.next++
+			}
+		}
+	}
+	if r.next != before {
+		r.added()
+	}
+}
+
+// repeatedWithin is how long an event that repeats stands for the next ones.
+const repeatedWithin = 10 * time.Minute
+
+// Note appends an event that no log entry has caused, and reports whether it has. If such events may come in large
+// numbers, as repeats says, there is only one in 10 minutes.
+func (r *Ring) Note(repeats bool, e *api.Event) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := len(r.all) - 1; repeats && i >= 0; i-- {
+		old := r.all[i]
+		if e.Time.AsTime().Sub(old.Time.AsTime()) > repeatedWithin {
+			break
+		}
+		if old.Type == e.Type && old.Task == e.Task && old.Message == e.Message {
+			return false
+		}
+	}
+	r.all = append(r.all, e)
+	r.next++
+	r.added()
+	return true
+}
+
+// added drops the oldest events and wakes those who wait for new ones; r.mu is held.
+func (r *Ring) added() {
+	if n := len(r.all) - ringSize; n > 0 {
+		r.all = append([]*api.Event(nil), r.all[n:]...)
+	}
+	close(r.news)
+	r.news = make(chan struct{})
+}
+
+// Since returns the events from number from on that the ring still holds, the number of the next
+// event, and a channel that is closed when there are more.
+func (r *Ring) Since(from uint64) (events []*api.Event, next uint64, more <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	first := r.next - uint64(len(r.all))
+	from = max(from, first)
+	return append([]*api.Event(nil), r.all[from-first:]...), r.next, r.news
+}
