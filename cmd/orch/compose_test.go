@@ -1,8 +1,15 @@
 package main
 
 import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/rogpeppe/go-internal/txtar"
 )
 
 // TestComposeOnDocker deploys a Compose file with real containers: services find each other by name and wait for each
@@ -44,5 +51,50 @@ services:
 	})
 	if out := c.orch("run", path); !strings.Contains(out, "unchanged") {
 		t.Errorf("a second run changes the stack:\n%s", out)
+	}
+}
+
+// TestComposeProjects deploys the projects of testdata/compose with real programs. A project's file "logs" has what its
+// services must print, after the one in "request" has gone through its route.
+func TestComposeProjects(t *testing.T) {
+	requires(t, "docker", "busybox", "redis-server", "pg_ctlcluster")
+	c := newCluster(t)
+	image := strings.TrimSuffix(suiteImage(t), "1") + "box"
+	if out, err := exec.Command("sh", "testdata/compose/image.sh", image).CombinedOutput(); err != nil {
+		t.Fatalf("cannot make the image: %v\n%s", err, out)
+	}
+	t.Cleanup(func() { must(t, exec.Command("docker", "image", "rm", "-f", image).Run()) })
+	c.start()
+	port := fmt.Sprint(freePort(t))
+	c.orch("route", "settings", "--http-port", port, "--https-port", fmt.Sprint(freePort(t)))
+	projects, err := filepath.Glob("testdata/compose/*.txtar")
+	must(t, err)
+	for _, path := range projects {
+		name := strings.TrimSuffix(filepath.Base(path), ".txtar")
+		t.Run(name, func(t *testing.T) {
+			c, dir := &oneHost{T: t, home: c.home}, t.TempDir()
+			project, err := txtar.ParseFile(path)
+			must(t, err)
+			must(t, txtar.Write(project, dir))
+			defer c.orch("stack", "rm", name)
+			run := []string{"run", filepath.Join(dir, "compose.yml"), "--set", "IMAGE=" + image, "--timeout", "5m"}
+			c.orch(run...)
+			if address, err := os.ReadFile(filepath.Join(dir, "request")); err == nil {
+				host, path, _ := strings.Cut(strings.TrimSpace(string(address)), "/")
+				r, err := http.NewRequest(http.MethodGet, "http://127.0.0.1:"+port+"/"+path, nil)
+				must(t, err)
+				r.Host = host
+				c.eventually("the route answers", func() bool {
+					a, err := http.DefaultTransport.RoundTrip(r)
+					return err == nil && a.Body.Close() == nil && a.StatusCode == http.StatusOK
+				})
+			}
+			for want := range strings.Lines(read(t, filepath.Join(dir, "logs"))) {
+				c.eventually("the logs have "+want, func() bool {
+					return strings.Contains(c.orch("logs", name), strings.TrimSpace(want))
+				})
+			}
+			says(t, c.orch(run...), "unchanged")
+		})
 	}
 }
