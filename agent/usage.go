@@ -23,7 +23,9 @@ func (a *Agent) use(ctx context.Context, q *api.UsageQuery) (*api.NodeUsage, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, totalsWithin)
 	defer cancel()
-	if u.Services, err = a.plane.Totals(ctx); err != nil {
+	totals, err := a.plane.Totals(ctx)
+	u.Services, u.InFlight, u.RuntimeCalls = totals.GetServices(), totals.GetInFlight(), a.worker.RuntimeCalls()
+	if err != nil {
 		a.cfg.Logger.Debug("the proxy doesn't return its requests", "error", err)
 	}
 	return u, nil

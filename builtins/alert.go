@@ -1,6 +1,10 @@
 package builtins
 
 import (
+	"fmt"
+	"slices"
+	"strings"
+
 	"go.starlark.net/starlark"
 
 	"orch/engine/api"
@@ -13,7 +17,11 @@ var alertFunc = &Func{
 	Returns: "alert",
 	Params: []Param{
 		{Name: "name", Kind: textKind, Position: true, Doc: "Name, unique in the service."},
-		{Name: "check", Kind: kindOf("probe"), Position: true, Doc: "What has to be good: probe.http() and others."},
+		{Name: "check", Kind: kindOf("probe"), Position: true, Default: "None",
+			Doc: "What has to be good: probe.http() and others."},
+		{Name: "when", Kind: strategyKind, Default: "None",
+			Doc: "Instead of check: a function that returns what is wrong as a text, or None. Its argument r has " +
+				"r.check(probe), r.service, r.replicas and r.ready, the number of tasks that serve."},
 		{Name: "after", Kind: durationKind, Default: `"1m"`, Doc: "How long it has to be bad."},
 		{Name: "every", Kind: durationKind, Default: `"15s"`, Doc: "How often it is checked."},
 	},
@@ -25,13 +33,18 @@ var alertFunc = &Func{
 			Name: c.str("name"), Check: specOf[*api.Probe](c, "check"), After: c.duration("after"),
 			Every: c.duration("every"), Origin: c.origin(),
 		}
+		if f := get[*starlark.Function](c, "when"); f != nil {
+			a.When = f.Position().Filename() + ":" + f.Name()
+		}
 		switch {
 		case c.bad:
+		case (a.Check == nil) == (a.When == ""):
+			c.errorf("", "give exactly one of check and when")
 		case !validServiceName(a.Name):
 			c.errorf("name", wantName, a.Name)
 		case a.Every.AsDuration() <= 0:
 			c.errorf("every", "every must be more than 0s")
-		case a.Check.Type == api.ProbeCompare:
+		case a.Check.GetType() == api.ProbeCompare:
 			c.errorf("check", "probe.compare compares the two versions of a rollout: use probe.traffic")
 		}
 		return c.made("alert", a.Name, a, nil), nil
@@ -50,4 +63,36 @@ func (c *call) alerts() (all []*api.AlertSpec) {
 		all = append(all, a)
 	}
 	return all
+}
+
+// Watch is r, the argument of an alert's function: a Replay that only runs probes. The slots of its "begin" are the
+// tasks that serve.
+type Watch struct{ *Replay }
+
+// AttrNames implements starlark.HasAttrs.
+func (Watch) AttrNames() []string { return []string{"check", "ready", "replicas", "service"} }
+
+// Attr implements starlark.HasAttrs.
+func (w Watch) Attr(name string) (starlark.Value, error) {
+	switch {
+	case name == "ready":
+		return starlark.MakeInt(len(w.slots)), nil
+	case slices.Contains(w.AttrNames(), name):
+		return w.Replay.Attr(name)
+	}
+	return nil, fmt.Errorf("r of an alert has no .%s, only %s", name, strings.Join(w.AttrNames(), ", "))
+}
+
+// Verdict returns what an alert's function has returned as an op: "fail" with the reason, or "succeed".
+func Verdict(f *starlark.Function, result starlark.Value) (*api.Op, error) {
+	text, isText := starlark.AsString(result)
+	switch {
+	case !bool(result.Truth()):
+		return &api.Op{Kind: api.OpSucceed}, nil
+	case result == starlark.True:
+		text = f.Name() + " returns True"
+	case !isText:
+		return nil, fmt.Errorf("%s must return a text, a bool or None, not %s", f.Name(), show(result))
+	}
+	return &api.Op{Kind: api.OpFail, Reason: strings.ToValidUTF8(text, "?")}, nil
 }

@@ -43,6 +43,7 @@ var stackFunc = &Func{
 		{Name: "max_parallel", Kind: countKind, Default: "0",
 			Doc: "Maximum number of services that are rolled out at the same time; 0 means no limit."},
 		{Name: "labels", Kind: dict(scalarKind), Default: "{}", Doc: "Labels of the stack."},
+		{Name: "notify", Kind: list(kindOf("notify")), Default: "[]", Doc: "Who gets its events: notify()."},
 	},
 	Elsewhere: map[string]string{
 		"networks": "networks come along with the services on them",
@@ -116,6 +117,7 @@ func (b *stackBuilder) build() {
 	for _, sp := range b.spec.Services {
 		b.service(b.services[sp.Name])
 	}
+	b.notifications()
 	b.objects()
 	b.onDemand()
 	spec.Normalize(b.spec)

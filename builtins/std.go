@@ -97,7 +97,7 @@ var Funcs = slices.Concat(
 	taskAttributes,
 	[]*Func{resourcesFunc, restartFunc},
 	dependencyFuncs,
-	[]*Func{rolloutFunc, alertFunc},
+	[]*Func{rolloutFunc, alertFunc, notifyFunc},
 	probeFuncs,
 	rFuncs(),
 	[]*Func{paramFunc, fileFunc, templateFunc},

@@ -22,6 +22,7 @@ import (
 	"orch/engine/enroll"
 	"orch/engine/event"
 	"orch/engine/fitness"
+	"orch/engine/metrics"
 	"orch/engine/rollout"
 	"orch/engine/seal"
 	"orch/engine/state"
@@ -60,6 +61,7 @@ type Engine struct {
 	enroll        *enroll.Server
 	dispatcher    *dispatch.Dispatcher
 	history       *event.Ring
+	timings       metrics.Timings
 	serving       atomic.Bool // it leads and is ready to serve
 	ready         chan struct{}
 	readyOnce     sync.Once
@@ -136,6 +138,7 @@ func (e *Engine) open(keys datadir.Keys) (err error) {
 	e.layer = store.NewLayer(advertised(e.address), e.cfg.Wallet.Client(ca.ProtoRaft))
 	e.store, err = store.Open(store.Config{
 		Dir: e.cfg.Folder.Dir, NodeID: e.id, Address: e.address, Layer: e.layer, Key: keys.Disk, Logger: e.cfg.Logger,
+		Proposed: e.timings.Proposed,
 	})
 	if err != nil {
 		return err

@@ -71,7 +71,7 @@ var may = map[string][]string{
 	"engine/metrics": {"engine/api", "engine/state", "engine/status"},
 	"engine/simulate": {
 		"engine/api", "engine/spec", "engine/state", "engine/rollout", "engine/schedule",
-		"engine/control", "engine/status",
+		"engine/control", "engine/status", "engine/alert", "engine/event", "engine/notify",
 	},
 	"engine/script": {"engine/api", "engine/spec", "engine/state", "engine/rollout", "engine/simulate"},
 	"engine":        {"engine/*", "engine/api/apiconnect"},
@@ -83,7 +83,8 @@ var may = map[string][]string{
 	"agent/dataplane/rules":     {"engine/api"},
 	"agent/dataplane/accesslog": {"agent/logfile", "agent/task"},
 	"agent/dataplane/ingress": {"engine/api", "agent/dataplane/sockets", "agent/dataplane/rules",
-		"agent/dataplane/accesslog"},
+		"agent/dataplane/accesslog", "agent/dataplane/tracing"},
+	"agent/dataplane/tracing":   {"engine/api", "agent/dataplane/accesslog"},
 	"agent/dataplane/meshrelay": {"agent/dataplane/sockets"},
 	"agent/dataplane/relay":     nil,
 	"agent/detached":            nil,
@@ -111,7 +112,7 @@ var may = map[string][]string{
 	// The data plane's process is assembled from its parts, like the agent.
 	"agent/dataplane/proxy": {"engine/api", "engine/api/apiconnect", "agent/dataplane/ingress", "agent/dataplane/relay",
 		"agent/dataplane/meshrelay", "agent/dataplane/dns", "agent/dataplane/sockets", "agent/dataplane/accesslog",
-		"agent/detached", "agent/task"},
+		"agent/dataplane/tracing", "agent/detached", "agent/task"},
 	"agent/dataplane": {"engine/api", "agent/dataplane/*", "agent/task"},
 	"agent":           {"engine/api", "engine/api/apiconnect", "agent/*", "agent/dataplane/endpoints"},
 

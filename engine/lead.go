@@ -67,8 +67,11 @@ func (e *Engine) leader(ctx context.Context) (stop func()) {
 		CAs: acme.Client{UserAgent: "orch/" + e.cfg.Version}, Followed: e.dispatcher.Followed, DNS: zone.Client{},
 	}).Run)
 	keep("the webhooks' loop", e.notifier().Run)
+	keep("the warnings' loop", e.warn)
 	asker := &probe.Asker{Exec: e.execute, Traffic: e.traffic, Address: e.addressOf}
-	keep("the alerts' loop", (&alert.Loop{Store: e.store, Ask: asker.Ask, Logger: e.cfg.Logger}).Run)
+	keep("the alerts' loop", (&alert.Loop{
+		Store: e.store, Ask: asker.Ask, Strategy: e.cfg.Strategy, Logger: e.cfg.Logger,
+	}).Run)
 	keep("the control loop", func(ctx context.Context) error {
 		if err := e.createCluster(ctx); err != nil {
 			return err
@@ -79,7 +82,7 @@ func (e *Engine) leader(ctx context.Context) (stop func()) {
 		loop := control.Loop{
 			Store: e.store, Watch: func() control.Watcher { return e.store.Watch() }, Logger: e.cfg.Logger,
 			Strategy: strategist{e.cfg.Strategy, e.Failed}, Follower: e.dispatcher,
-			Asker: asker,
+			Asker: asker, Planned: e.timings.Planned,
 			Ready: func() {
 				e.serving.Store(ctx.Err() == nil)
 				e.isReady()
@@ -97,6 +100,7 @@ func (e *Engine) leader(ctx context.Context) (stop func()) {
 func (e *Engine) notifier() *notify.Loop {
 	return &notify.Loop{
 		Store: e.store, Since: e.history.Since, Key: e.key, Client: &http.Client{}, Logger: e.cfg.Logger,
+		Note: func(failed *api.Event) { e.history.Note(true, failed) },
 	}
 }
 

@@ -8,7 +8,9 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/clusterapi"
+	"orch/engine/event"
 	"orch/engine/metrics"
+	"orch/engine/wake"
 )
 
 // exporter returns the exporter of this engine's metrics and, while it leads, of those of the cluster.
@@ -17,6 +19,7 @@ func (e *Engine) exporter() *metrics.Exporter {
 		return metrics.Engine{
 			Version: e.cfg.Version, Leads: e.store.Leads(), Unfit: e.fitness.Why(time.Now()),
 			Contact: e.store.LeaderContact(), Term: e.store.Term(), Applied: e.store.Applied(),
+			Timings: &e.timings,
 		}
 	}
 	cluster := func(ctx context.Context) *metrics.Cluster {
@@ -41,4 +44,18 @@ func (e *Engine) serveReadiness(w http.ResponseWriter, _ *http.Request) {
 	default:
 		fmt.Fprintln(w, "ok")
 	}
+}
+
+// warnEvery is the time between two searches for risks.
+const warnEvery = 15 * time.Second
+
+// warn adds risks, such as a certificate near its end, to the events until ctx ends.
+func (e *Engine) warn(ctx context.Context) error {
+	warnings := event.Warnings{Open: e.key.Open}
+	for wake.Sleep(ctx, warnEvery) {
+		for _, w := range warnings.Next(e.store.View(), time.Now()) {
+			e.history.Note(false, w)
+		}
+	}
+	return ctx.Err()
 }

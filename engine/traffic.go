@@ -23,12 +23,9 @@ func (e *Engine) traffic(
 	if svc == nil {
 		return nil, fmt.Errorf("there is no service %q any more", service)
 	}
-	version, mirrored := svc.Version, false
+	version, mirrored := v.Probed(svc, before), false
 	if r := v.Rollout(svc.RolloutId); r != nil {
 		mirrored = state.TrafficOf(r).Mirror > 0
-		if version = r.ToVersion; before {
-			version = r.FromVersion
-		}
 	}
 	var all errgroup.Group
 	answers := make([]*api.TrafficCount, len(v.Nodes()))

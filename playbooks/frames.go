@@ -25,6 +25,7 @@ const (
 type questionRest struct {
 	Bundle string // hash of the bundle; "" without a bundle
 	Params string
+	Alert  bool
 }
 
 // maxMessage limits the size of a message's body, in bytes.

@@ -79,7 +79,14 @@ func (s *Strategies) call(
 	if s.Cover != nil {
 		thread.SetLocal(counting, true)
 	}
-	_, err = starlark.Call(thread, fn, starlark.Tuple{replay}, kwargs)
+	var r starlark.Value = replay
+	if q.Alert {
+		r = builtins.Watch{Replay: replay}
+	}
+	result, err := starlark.Call(thread, fn, starlark.Tuple{r}, kwargs)
+	if q.Alert && err == nil && len(run.Problems) == 0 {
+		return builtins.Verdict(fn, result)
+	}
 	if op := replay.Asked(); op != nil && errors.Is(err, builtins.ErrSuspended) {
 		if _, err := proto.Marshal(op); err != nil { // text that isn't UTF-8
 			return nil, fmt.Errorf("%s: the op can't be stored: %w", op.Origin, err)

@@ -80,7 +80,7 @@ func (w *questionReader) question() (q rollout.Question, err error) {
 	if err != nil || kind != questionMessage {
 		return q, fmt.Errorf("cannot read the question %q: %w", kind, err)
 	}
-	q = rollout.Question{Rollout: r, Journal: r.Journal, ParamsJson: a.Params}
+	q = rollout.Question{Rollout: r, Journal: r.Journal, ParamsJson: a.Params, Alert: a.Alert}
 	if a.Bundle != "" {
 		q.Bundle, err = w.bundle(a.Bundle)
 	}

@@ -71,7 +71,7 @@ func (c *workerChild) kill() error {
 // ask passes a question to the child and returns its answer. If there was none,
 // answered is false, and err is the reason.
 func (c *workerChild) ask(q rollout.Question) (op *api.Op, answered bool, err error) {
-	a := questionRest{Params: q.ParamsJson}
+	a := questionRest{Params: q.ParamsJson, Alert: q.Alert}
 	if q.Bundle != nil {
 		a.Bundle = hashOf(q.Bundle)
 	}

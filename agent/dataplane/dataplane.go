@@ -130,7 +130,7 @@ func (p *Plane) Traffic(ctx context.Context, q *api.TrafficQuery) (*api.TrafficC
 }
 
 // Totals returns the requests that this node's proxy forwarded to tasks since it started.
-func (p *Plane) Totals(ctx context.Context) ([]*api.ServiceTraffic, error) {
+func (p *Plane) Totals(ctx context.Context) (*api.TotalsResponse, error) {
 	return p.proxy.Totals(ctx)
 }
 

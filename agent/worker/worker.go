@@ -51,6 +51,7 @@ type Config struct {
 type Worker struct {
 	Config
 	runtimes     map[string]Runtime
+	timed        []*timed    // the same
 	inner        *Worker     // runs the sidecars of the tasks; nil in that worker itself
 	reports      wake.Signal // there are statuses to report
 	localChanges wake.Signal // localTasks may have changed
@@ -85,7 +86,8 @@ func newWorker(c Config) *Worker {
 		actors: map[string]*actor{}, next: map[string]*api.Assignment{}, changed: map[string]bool{},
 	}
 	for _, r := range c.Runtimes {
-		w.runtimes[r.Name()] = r
+		t := &timed{Runtime: r, calls: map[string]*api.RuntimeCalls{}}
+		w.runtimes[r.Name()], w.timed = t, append(w.timed, t)
 	}
 	return w
 }

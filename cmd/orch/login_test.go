@@ -76,6 +76,7 @@ func TestLogin(t *testing.T) {
 	if out, err := as("dev", "run", "-d", c.write("a.star", `stack("shop-eu")`)).CombinedOutput(); err != nil {
 		t.Errorf("the developer's stack: %v, %s", err, out)
 	}
+	says(t, c.orch("audit"), "stack shop-eu: run (release 1), from 127.0.0.1")
 	out, err := as("dev", "run", "-d", c.write("b.star", `stack("bank")`)).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), `"dev@example.com" may only change the stacks shop-*`) {
 		t.Errorf("another stack: %v, %s", err, out)

@@ -2,6 +2,7 @@
 package alert
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -9,25 +10,31 @@ import (
 	"orch/engine/api"
 )
 
-// judge returns the change that a probe's result means for an alert, or nil. badSince is when the probe was bad first,
-// since it was good last; zero: the result before was good. raised is set if the alert is raised.
-func judge(
-	spec *api.AlertSpec, result *api.Sample, badSince time.Time, raised bool,
-) (change *api.SetAlert, since time.Time) {
-	at := result.At.AsTime()
-	if result.Ok {
-		if raised {
-			change = &api.SetAlert{Alert: &api.Alert{Name: spec.Name, Reason: result.Reason}, Ended: true}
-		}
-		return change, time.Time{}
+// Watch is a declared alert between two samples. The zero value is due.
+type Watch struct {
+	Due      time.Time
+	badSince time.Time // zero: the last sample was good
+}
+
+// Judge returns the change that a sample means for an alert of a service, or nil. result may be nil.
+func (w *Watch) Judge(svc *api.Service, a *api.AlertSpec, result *api.Sample, now time.Time) *api.SetAlert {
+	w.Due = now.Add(a.Every.AsDuration())
+	switch {
+	case result == nil:
+		return nil
+	case result.Ok:
+		w.badSince = time.Time{}
+	case w.badSince.IsZero():
+		w.badSince = now
 	}
-	if badSince.IsZero() {
-		badSince = at
+	change := &api.SetAlert{ServiceId: svc.GetId(), Alert: &api.Alert{Name: a.Name, Reason: result.Reason}}
+	switch raised := slices.ContainsFunc(svc.GetAlerts(), func(x *api.Alert) bool { return x.Name == a.Name }); {
+	case raised && result.Ok:
+		change.Ended = true
+	case !raised && !result.Ok && now.Sub(w.badSince) >= a.After.AsDuration():
+		change.Alert.Since = timestamppb.New(w.badSince)
+	default:
+		return nil
 	}
-	if !raised && at.Sub(badSince) >= spec.After.AsDuration() {
-		change = &api.SetAlert{Alert: &api.Alert{
-			Name: spec.Name, Since: timestamppb.New(badSince), Reason: result.Reason,
-		}}
-	}
-	return change, badSince
+	return change
 }

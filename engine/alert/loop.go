@@ -3,7 +3,6 @@ package alert
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -25,9 +24,10 @@ type Store interface {
 // Loop asks the probes of alerts while it runs. Only the leader may run it. After a change of the leader, a probe has
 // to be bad for its whole time again.
 type Loop struct {
-	Store  Store
-	Ask    func(context.Context, rollout.ProbeOf) *api.Sample
-	Logger *slog.Logger
+	Store    Store
+	Ask      func(context.Context, rollout.ProbeOf) *api.Sample
+	Strategy rollout.Strategy // runs the functions of alerts
+	Logger   *slog.Logger
 }
 
 const (
@@ -39,11 +39,10 @@ const (
 
 // watch is a declared alert between two questions.
 type watch struct {
-	service  string // id
-	spec     *api.AlertSpec
-	due      time.Time
-	asking   bool
-	badSince time.Time
+	Watch
+	service string // id
+	spec    *api.AlertSpec
+	asking  bool
 }
 
 // answer is the result of a probe.
@@ -66,15 +65,14 @@ func (l *Loop) Run(ctx context.Context) error {
 	for {
 		all = l.declared(ctx, all)
 		for _, w := range all {
-			if w.asking || time.Now().Before(w.due) || asked == atOnce {
+			if w.asking || time.Now().Before(w.Due) || asked == atOnce {
 				continue
 			}
 			w.asking = true
 			asked++
-			question := rollout.ProbeOf{Probe: w.spec.Check, Service: w.service, Tasks: l.ready(w.service)}
 			work.Go(func() {
 				select {
-				case answers <- answer{w, l.Ask(ctx, question)}:
+				case answers <- answer{w, l.sample(ctx, w)}:
 				case <-ctx.Done():
 				}
 			})
@@ -125,25 +123,19 @@ func (l *Loop) declared(ctx context.Context, known map[string]*watch) map[string
 	return all
 }
 
-// ready returns the tasks of a service that are ready, in which a probe may run a command.
-func (l *Loop) ready(service string) (ids []string) {
-	for _, t := range l.Store.View().TasksOf(service) {
-		if state.Serving(t) {
-			ids = append(ids, t.Id)
-		}
+func (l *Loop) sample(ctx context.Context, w *watch) *api.Sample {
+	v := l.Store.View()
+	svc := v.Service(w.service)
+	if svc == nil {
+		return nil
 	}
-	return ids
+	return Sample(v, svc, w.spec, l.Strategy, func(p rollout.ProbeOf) *api.Sample { return l.Ask(ctx, p) })
 }
 
 func (l *Loop) judged(ctx context.Context, a answer) {
 	w := a.of
-	w.asking, w.due = false, time.Now().Add(w.spec.Every.AsDuration())
-	raised := slices.ContainsFunc(l.Store.View().Service(w.service).GetAlerts(), func(x *api.Alert) bool {
-		return x.Name == w.spec.Name
-	})
-	change, since := judge(w.spec, a.result, w.badSince, raised)
-	if w.badSince = since; change != nil {
-		change.ServiceId = w.service
+	w.asking = false
+	if change := w.Judge(l.Store.View().Service(w.service), w.spec, a.result, time.Now()); change != nil {
 		l.propose(ctx, change)
 	}
 }

@@ -64,6 +64,7 @@ func PassOn(h http.Header, id Identity) {
 func (w *Wallet) Middleware(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		id := w.identify(r)
+		id.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
 		if passed := r.Header.Get(callerHeader); passed != "" && id.Role == Engine && id.Verified {
 			id = Identity{}
 			if b, err := base64.StdEncoding.DecodeString(passed); err == nil {

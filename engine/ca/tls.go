@@ -172,6 +172,8 @@ type Identity struct {
 	Verified bool
 	// Local reports whether the peer uses the socket of this host's daemon.
 	Local bool
+	// Address is the IP address that its request came from, if it isn't local.
+	Address string
 }
 
 // Identify returns the peer of a connection, or the zero Identity if it has no certificate.

@@ -12,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/ca"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -29,7 +30,7 @@ func audited(ctx context.Context, v state.View, c *api.Command) *api.AuditEntry 
 	if by := ca.From(ctx); e == nil || by.Role != ca.Operator || v.Cluster().GetVersion() < state.KeepsAudit {
 		return nil
 	} else {
-		e.By = by.ID
+		e.By, e.From = by.ID, by.Address
 	}
 	return e
 }
@@ -42,7 +43,7 @@ func (s *Server) record(ctx context.Context, did, about, detail string) error {
 	}
 	_, err := s.propose(ctx, &api.Command{
 		Kind:  &api.Command_Audited{Audited: &api.Audited{}},
-		Audit: &api.AuditEntry{By: by.ID, Did: did, About: about, Detail: detail},
+		Audit: &api.AuditEntry{By: by.ID, From: by.Address, Did: did, About: about, Detail: detail},
 	})
 	return err
 }
@@ -55,7 +56,9 @@ func auditEntry(v state.View, c *api.Command) *api.AuditEntry {
 	switch k := c.Kind.(type) {
 	case *api.Command_PutRelease:
 		r := k.PutRelease.Release
-		return entry(cmp.Or(r.Cause, "run"), "stack", r.Stack, fmt.Sprintf("release %d", k.PutRelease.BaseRelease+1))
+		e := entry(cmp.Or(r.Cause, "run"), "stack", r.Stack, fmt.Sprintf("release %d", k.PutRelease.BaseRelease+1))
+		e.SpecHash = spec.Hash(r.Spec)
+		return e
 	case *api.Command_SetStack:
 		return entry(k.SetStack.Action, "stack", k.SetStack.Name, "")
 	case *api.Command_SetNode:
@@ -89,7 +92,7 @@ func auditEntry(v state.View, c *api.Command) *api.AuditEntry {
 	case *api.Command_CancelRun:
 		return entry("cancel", "job", k.CancelRun.ServiceId, "")
 	case *api.Command_PutWebhook:
-		return entry("add", "webhook", k.PutWebhook.Name, k.PutWebhook.Host)
+		return entry("add", "webhook", k.PutWebhook.Name, k.PutWebhook.Host+k.PutWebhook.Job)
 	case *api.Command_RemoveWebhook:
 		return entry("remove", "webhook", k.RemoveWebhook.Name, "")
 	case *api.Command_Changes:

@@ -30,7 +30,7 @@ func effective(v state.View, st *api.Stack) *api.StackSpec {
 		declared[svc.Name] = true
 	}
 	s := &api.StackSpec{
-		Name: newest.Spec.Name, Labels: newest.Spec.Labels,
+		Name: newest.Spec.Name, Labels: newest.Spec.Labels, Notify: newest.Spec.Notify,
 		Networks: newest.Spec.Networks, Volumes: newest.Spec.Volumes,
 		Secrets: newest.Spec.Secrets, Configs: newest.Spec.Configs,
 		OnFailure: newest.Spec.OnFailure, MaxParallel: newest.Spec.MaxParallel,

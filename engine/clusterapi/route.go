@@ -206,6 +206,17 @@ func (s *Server) settings(old *api.RouteSettings, m *api.SetRouteSettingsRequest
 			settings.TrustedProxies = append(settings.TrustedProxies, p.String())
 		}
 	}
+	switch t := m.Tracing; {
+	case t == nil:
+	case t.Url == "":
+		settings.Tracing = nil
+	case hostOf(t.Url) == "":
+		return nil, fmt.Errorf("%q is not the URL of a collector, such as http://collector:4318/v1/traces", t.Url)
+	case t.Percent > 100:
+		return nil, fmt.Errorf("cannot trace %d %% of the requests: give 0 to 100", t.Percent)
+	default:
+		settings.Tracing = t
+	}
 	if m.Dns != nil {
 		var err error
 		if settings.Dns, err = s.dns(settings.Dns, m.Dns); err != nil {

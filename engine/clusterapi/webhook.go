@@ -1,11 +1,13 @@
 package clusterapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -14,6 +16,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/ca"
 	"orch/engine/notify"
+	"orch/engine/spec"
 )
 
 // PutWebhook creates or replaces a webhook.
@@ -21,25 +24,30 @@ func (s *Server) PutWebhook(
 	ctx context.Context, r *connect.Request[api.PutWebhookRequest],
 ) (*connect.Response[api.PutWebhookResponse], error) {
 	m := r.Msg
-	address, err := url.Parse(m.Url)
-	if err != nil || address.Host == "" || !slices.Contains([]string{"http", "https"}, address.Scheme) {
-		return nil, invalid("the URL of a webhook starts with https:// or http:// and a host name")
-	}
 	h := &api.Webhook{
-		Name: m.Name, Host: address.Host, On: m.On, Stack: m.Stack, Format: m.Format, CreatedBy: ca.From(ctx).ID,
+		Name: m.Name, Host: hostOf(m.Url), On: m.On, Stack: m.Stack, Job: m.Job, Template: m.Template,
+		Format: cmp.Or(m.Format, notify.Format(hostOf(m.Url))), CreatedBy: ca.From(ctx).ID,
 	}
-	if h.Format == "" {
-		h.Format = notify.Format(address.Hostname())
-	}
+	err := spec.CheckTemplate(m.Template)
 	formats := []string{api.FormatJSON, api.FormatSlack, api.FormatDiscord, api.FormatOTLP}
 	switch {
+	case err != nil:
+		return nil, invalid("%v", err)
+	case strings.Contains(m.Name, "/"):
+		return nil, invalid("names with a / are those of the webhooks of playbooks")
+	case m.Job == "" && h.Host == "":
+		return nil, invalid("the URL of a webhook starts with https:// or http:// and a host name")
+	case m.Job != "" && s.Store.View().Service(m.Job).GetSpec().GetMode() != api.ModeJob:
+		return nil, invalid("there is no job %q; `orch job ls` lists them", m.Job)
+	case m.Job != "" && m.Format != "":
+		return nil, invalid("a job gets a text: leave the format out")
 	case !slices.Contains(formats, h.Format):
 		return nil, invalid("unknown format %q: use json, slack, discord or otlp", h.Format)
 	case h.Format == api.FormatOTLP && len(h.On) > 0:
 		return nil, invalid("with the format otlp, each release that ends is sent as a trace: leave the events out")
 	}
 	for _, pattern := range m.On {
-		if err := notify.CheckType(pattern); err != nil {
+		if err := spec.CheckEventType(pattern); err != nil {
 			return nil, invalid("%v", err)
 		}
 	}
@@ -50,6 +58,15 @@ func (s *Server) PutWebhook(
 		return nil, err
 	}
 	return connect.NewResponse(&api.PutWebhookResponse{}), nil
+}
+
+// hostOf returns the host of an HTTP or HTTPS URL, with its port, or "" for anything else.
+func hostOf(address string) string {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
+		return ""
+	}
+	return u.Host
 }
 
 // ListWebhooks returns all webhooks without their URLs.
@@ -96,7 +113,7 @@ func (s *Server) TestWebhook(
 	}
 	_, storeErr := s.propose(ctx, &api.Command{Kind: &api.Command_MarkWebhook{MarkWebhook: mark}})
 	if err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s: %w", h.Host, err))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s: %w", cmp.Or(h.Host, h.Name), err))
 	}
 	if storeErr != nil {
 		return nil, storeErr

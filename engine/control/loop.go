@@ -47,6 +47,8 @@ type Loop struct {
 	Logger   *slog.Logger
 	// Ready is called once the loop has seen everything that was committed before it began to lead.
 	Ready func()
+	// Planned, if set, is called after each pass with the number of its services.
+	Planned func(services int, took time.Duration)
 }
 
 // Run leads until ctx ends. It returns early only if this engine can't write to the log any more,
@@ -70,7 +72,11 @@ func (l *Loop) Run(ctx context.Context) error {
 	defer timer.Stop()
 	for {
 		now := time.Now()
-		pass := Plan(l.Store.View(), d.take(now), World{asked.world(), l.Follower.Followed()}, now)
+		due := d.take(now)
+		pass := Plan(l.Store.View(), due, World{asked.world(), l.Follower.Followed()}, now)
+		if l.Planned != nil {
+			l.Planned(len(due), time.Since(now))
+		}
 		d.note(pass)
 		for _, changes := range pass.Changes {
 			_, err := l.Store.Propose(ctx, &api.Command{

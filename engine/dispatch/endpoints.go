@@ -24,7 +24,7 @@ func (a assigner) table(until uint64, changes []tableChange, whole, edge bool) *
 			s := state.Defaults(v.RouteSettings())
 			m.Routing = &api.EndpointRouting{
 				HttpPort: s.HttpPort, HttpsPort: s.HttpsPort, TrustedProxies: s.TrustedProxies,
-				TicketKeys: a.ticketKeys(v.TicketKeys()),
+				TicketKeys: a.ticketKeys(v.TicketKeys()), Tracing: s.Tracing,
 			}
 		}
 	}

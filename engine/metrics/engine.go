@@ -1,6 +1,9 @@
 package metrics
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 var (
 	buildInfo = gauge("build_info", "Always 1; the label has the version of orch.", "version")
@@ -24,4 +27,5 @@ func (e Engine) collect(out samples) {
 	}
 	out.add(term, float64(e.Term))
 	out.add(applied, float64(e.Applied))
+	cmp.Or(e.Timings, &Timings{}).collect(out)
 }

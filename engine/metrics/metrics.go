@@ -26,6 +26,7 @@ type Engine struct {
 	Contact time.Time // with the leader; zero: none yet
 	Term    uint64    // raft's
 	Applied uint64    // index of the last applied entry of the log
+	Timings *Timings  // may be nil
 }
 
 // Cluster is the state of a cluster, with what its nodes use.

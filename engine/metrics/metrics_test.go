@@ -60,6 +60,7 @@ func cluster(t *testing.T) *metrics.Cluster {
 	latency[0], latency[12], latency[13], latency[api.LatencyBuckets-1] = 5, 4, 3, 2
 	return &metrics.Cluster{View: s.View(), Usage: &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{"n1": {
 		CpuSeconds: 100, Cpus: 2, MemoryUsed: 1, MemoryTotal: 2, DiskUsed: 3, DiskTotal: 4,
+		RuntimeCalls: []*api.RuntimeCalls{{Runtime: "docker", Call: "start", Count: 2, Seconds: 1}},
 		Tasks: []*api.TaskUsage{{
 			TaskId: "shop/web.1#1", CpuSeconds: 1.5, Memory: 5, Processes: 6, DiskRead: 7, DiskWritten: 8,
 			Network: &api.NetworkUsage{Received: 9, Sent: 10},
@@ -123,6 +124,15 @@ func TestMetrics(t *testing.T) {
 			if !strings.Contains(string(row[1]), l) {
 				t.Errorf("docs/monitoring.md doesn't have the label %s of %s", l, name)
 			}
+		}
+	}
+	dashboard, err := os.ReadFile("../../docs/grafana.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`(orch_\w+?)(_sum|_count|_bucket)?\b`).FindAllSubmatch(dashboard, -1) {
+		if all[string(m[1])] == nil {
+			t.Errorf("docs/grafana.json has %s, which doesn't exist", m[0])
 		}
 	}
 	for _, m := range regexp.MustCompile("(?m)^\\| `(orch_[a-z_]+)`").FindAllSubmatch(manual, -1) {

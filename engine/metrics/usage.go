@@ -15,6 +15,9 @@ var (
 	nodeMemoryUsed = gauge("node_memory_used_bytes", "Memory of a node that new programs can't get.", "node")
 	nodeDisk       = gauge("node_disk_bytes", "Size of the file system with orch's data folder.", "node")
 	nodeDiskUsed   = gauge("node_disk_used_bytes", "Used part of the file system with orch's data folder.", "node")
+	inFlight       = gauge("node_connections", "Connections and requests that a node forwards to tasks now.", "node")
+	runtimeCalls   = prometheus.NewDesc("orch_node_runtime_call_duration_seconds",
+		"Calls of a node's agent to a runtime, such as Docker.", []string{"node", "runtime", "call"}, nil)
 
 	taskCPU     = taskCounter("cpu_seconds_total", "CPU time that a task has used, with its sidecars.")
 	taskRead    = taskCounter("disk_read_bytes_total", "Bytes that a task has read from disks.")
@@ -48,6 +51,10 @@ func (c *Cluster) usage(out samples) {
 		out.add(nodeMemoryUsed, float64(u.MemoryUsed), node)
 		out.add(nodeDisk, float64(u.DiskTotal), node)
 		out.add(nodeDiskUsed, float64(u.DiskUsed), node)
+		out.add(inFlight, float64(u.InFlight), node)
+		for _, c := range u.RuntimeCalls {
+			out <- prometheus.MustNewConstSummary(runtimeCalls, c.Count, c.Seconds, nil, node, c.Runtime, c.Call)
+		}
 		for _, t := range u.Tasks {
 			svc := c.View.Service(c.View.Task(t.TaskId).GetServiceId())
 			labels := []string{svc.GetStack(), svc.GetName(), t.TaskId, node}

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,9 @@ type Store interface {
 type Loop struct {
 	Store Store
 	// Since returns the events from a number on, that of the next one, and a channel that is closed when it comes.
-	Since  func(from uint64) (events []*api.Event, next uint64, more <-chan struct{})
+	Since func(from uint64) (events []*api.Event, next uint64, more <-chan struct{})
+	// Note, if set, gets an event for each one that a webhook has missed.
+	Note   func(*api.Event)
 	Key    seal.Key
 	Client *http.Client
 	Logger *slog.Logger
@@ -64,7 +67,7 @@ func (l *Loop) Run(ctx context.Context) error {
 	for {
 		now := map[string]bool{}
 		for _, h := range l.Store.View().Webhooks() {
-			id := fmt.Sprintf("%q %x %q %q %q", h.Name, h.Url, h.On, h.Stack, h.Format)
+			id := fmt.Sprintf("%q", []any{h.Name, h.Url, h.On, h.Stack, h.Format, h.Secret, h.Job, h.Template})
 			if now[id] = true; served[id] == nil {
 				one, stop := context.WithCancel(ctx)
 				served[id] = stop
@@ -104,7 +107,7 @@ func (l *Loop) serve(ctx context.Context, h *api.Webhook) {
 				return
 			}
 			if err != nil {
-				l.Logger.Warn("a webhook missed an event", "webhook", h.Name, "event", e.Type, "error", err)
+				l.missed(h, e, err)
 			}
 			index := e.Index
 			if i+1 < len(events) && events[i+1].Index == index { // the entry has caused more
@@ -118,6 +121,17 @@ func (l *Loop) serve(ctx context.Context, h *api.Webhook) {
 			return
 		case <-more:
 		}
+	}
+}
+
+// missed reports that a delivery was given up. Other webhooks get that as an event.
+func (l *Loop) missed(h *api.Webhook, e *api.Event, err error) {
+	l.Logger.Warn("a webhook missed an event", "webhook", h.Name, "event", e.Type, "error", err)
+	if l.Note != nil && e.Type != failedType {
+		l.Note(&api.Event{
+			Time: timestamppb.Now(), Scope: api.ScopeCluster, Type: failedType, Stack: h.Stack,
+			Message: strings.ToValidUTF8(fmt.Sprintf("%s: %s was not delivered: %v", h.Name, e.Type, err), "?"),
+		})
 	}
 }
 
@@ -157,7 +171,10 @@ func (l *Loop) mark(ctx context.Context, name string, index uint64, failed error
 
 // Send sends an event once. Errors don't contain the URL, which may have a token.
 func (l *Loop) Send(ctx context.Context, h *api.Webhook, e *api.Event) error {
-	address, err := l.Key.Open(sealName(h.Name), h.Url)
+	if h.Job != "" {
+		return l.runJob(ctx, h, e)
+	}
+	address, err := l.address(h)
 	if err != nil {
 		return fmt.Errorf("%w: cannot read the URL: %w", errRefused, err)
 	}
@@ -169,12 +186,12 @@ func (l *Loop) Send(ctx context.Context, h *api.Webhook, e *api.Event) error {
 		kind = "application/x-protobuf"
 		content, err = proto.Marshal(trace.Release(v, e.Stack, e.Release)) // without a release, it is an empty request
 	} else {
-		content = Body(h.Format, v.Cluster().GetName(), e)
+		content = Body(cmp.Or(h.Format, Format(address.Hostname())), h.Template, v.Cluster().GetName(), e)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", errRefused, err)
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, string(address), bytes.NewReader(content))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, address.String(), bytes.NewReader(content))
 	if err != nil {
 		return fmt.Errorf("%w: the URL is invalid", errRefused)
 	}

@@ -3,8 +3,8 @@
 package notify
 
 import (
+	"cmp"
 	"encoding/json"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -18,6 +18,7 @@ import (
 var Important = []string{
 	"release.failed", "release.rolled_back", "release.paused", "release.needs_operator", "rollout.wait_signal",
 	"job.failed", "job.missed", "node.down", "node.up", "certificate.failed", "alert.raised", "alert.ended",
+	"certificate.expiring", "quorum.at_risk", "webhook.failed",
 }
 
 // ended are the types of events after which a release is a complete trace.
@@ -26,6 +27,9 @@ var ended = []string{
 	"release." + api.OutcomeFailed,
 	"release." + api.OutcomeRolledBack,
 }
+
+// failedType is the type of the event that a webhook has missed another one.
+const failedType = "webhook.failed"
 
 // Wants reports whether a webhook gets an event.
 func Wants(h *api.Webhook, e *api.Event) bool {
@@ -36,18 +40,14 @@ func Wants(h *api.Webhook, e *api.Event) bool {
 	case len(on) == 0:
 		on = Important
 	}
-	return (h.Stack == "" || h.Stack == e.Stack) && slices.ContainsFunc(on, func(pattern string) bool {
+	if h.Job == e.Stack+"/"+e.Service || e.Type == failedType && strings.HasPrefix(e.Message, h.Name+":") {
+		return false // a delivery must not cause the next one
+	}
+	asked := h.Declared && e.Stack == "" && len(h.On) > 0 // a playbook names events of the cluster
+	return (h.Stack == "" || h.Stack == e.Stack || asked) && slices.ContainsFunc(on, func(pattern string) bool {
 		match, _ := path.Match(pattern, e.Type)
 		return match
 	})
-}
-
-// CheckType returns an error if a pattern for types of events is malformed.
-func CheckType(pattern string) error {
-	if _, err := path.Match(pattern, ""); err != nil || !strings.ContainsAny(pattern, ".*") {
-		return fmt.Errorf(`%q is not a type of events such as "node.down" or "release.*"`, pattern)
-	}
-	return nil
 }
 
 // Format returns the format for the host of a URL.
@@ -75,8 +75,8 @@ type body struct {
 }
 
 // Body returns the request's content for an event.
-func Body(format, cluster string, e *api.Event) []byte {
-	text := Text(cluster, e)
+func Body(format, template, cluster string, e *api.Event) []byte {
+	text := Fill(template, cluster, e)
 	var content any
 	switch format {
 	case api.FormatSlack:
@@ -98,6 +98,13 @@ func Body(format, cluster string, e *api.Event) []byte {
 		panic(err) // texts and a time
 	}
 	return b
+}
+
+// Fill returns a template with the fields of an event (spec.TemplateFields), or its Text if that is empty.
+func Fill(template, cluster string, e *api.Event) string {
+	return strings.NewReplacer("{type}", e.Type, "{time}", e.Time.AsTime().Format(time.RFC3339), "{cluster}", cluster,
+		"{stack}", e.Stack, "{service}", e.Service, "{task}", e.Task, "{node}", e.Node, "{message}", e.Message,
+		"{text}", Text(cluster, e)).Replace(cmp.Or(template, "{text}"))
 }
 
 // Text returns an event as a sentence for people, such as "prod: shop/web: rollout wait_signal: promote".

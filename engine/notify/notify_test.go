@@ -163,14 +163,14 @@ func TestEventsArrive(t *testing.T) {
 
 // Chats get text that they show as it is.
 func TestBody(t *testing.T) {
-	e := &api.Event{Type: "release.rolled_back", Stack: "shop", Service: "web", Message: `<!channel> "x" & @everyone`}
+	e := &api.Event{Type: "release.rolled_back", "", Stack: "shop", Service: "web", Message: `<!channel> "x" & @everyone`}
 	for format, want := range map[string]string{
 		api.FormatSlack: `{"text":` +
 			`"prod: shop/web: release rolled back: \u0026lt;!channel\u0026gt; \"x\" \u0026amp; @everyone"}`,
 		api.FormatDiscord: `{"allowed_mentions":{"parse":[]},` +
 			`"content":"prod: shop/web: release rolled back: \u003c!channel\u003e \"x\" \u0026 @everyone"}`,
 	} {
-		if got := string(notify.Body(format, "prod", e)); got != want {
+		if got := string(notify.Body(format, "", "prod", e)); got != want {
 			t.Errorf("%s: got %s", format, got)
 		}
 	}

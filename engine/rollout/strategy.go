@@ -21,6 +21,8 @@ type Question struct {
 	Bundle *api.Bundle
 	// ParamsJson are the parameters with which the bundle was evaluated for the release.
 	ParamsJson string
+	// Alert is set if the function is that of an alert. Its ops are "check", and at last "succeed" or "fail".
+	Alert bool
 }
 
 // Strategy returns the op that comes after those in the journal, with its kind and the other fields

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"orch/engine/alert"
 	"orch/engine/api"
 	"orch/engine/rollout"
 	"orch/engine/spec"
@@ -47,6 +48,9 @@ type Play struct {
 	Down map[string]time.Duration
 	// Kill reports whether the leader is killed once a service's op, from 0, has begun.
 	Kill func(service string, op int) bool
+	// Watch is how long the simulation continues after the release, for alerts. Their probes have the results in
+	// Probes under "SERVICE:ALERT".
+	Watch time.Duration
 
 	meters map[string]*meter // by service, in a Run
 }
@@ -206,6 +210,7 @@ func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 		return nil, fmt.Errorf("the release is refused: %w", err)
 	}
 	r.number = res.Release
+	var end time.Time // of the simulation, once the release is over
 	for range mostTurns {
 		if err := r.survive(w.Settle()); err != nil {
 			return nil, err
@@ -218,7 +223,13 @@ func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 			r.again = false
 			continue
 		}
-		if r.over() || next.IsZero() || next.Sub(r.begun) > farthest {
+		if end.IsZero() && (r.over() || next.IsZero() || next.Sub(r.begun) > farthest) {
+			end = r.Now.Add(p.Watch)
+		}
+		if next, err = r.alerts(next); err != nil {
+			return nil, err
+		}
+		if !end.IsZero() && (next.IsZero() || next.After(end)) {
 			break
 		}
 		if ctx.Err() != nil {
@@ -239,6 +250,7 @@ type run struct {
 	again    bool // a new leader hasn't planned yet
 	down     map[string]bool
 	killed   map[string]bool
+	watches  map[string]*alert.Watch // by "SERVICE:ALERT"
 	out      *Played
 }
 
@@ -360,16 +372,17 @@ type answers struct {
 // Probe implements rollout.Prober.
 func (a *answers) Probe(key string, ask rollout.ProbeOf) *api.Sample {
 	if a.given[key] == nil {
-		a.given[key] = a.sample(ask)
+		_, name := spec.SplitServiceID(ask.Service)
+		a.given[key] = a.sample(name, ask)
 	}
 	return a.given[key]
 }
 
-func (a *answers) sample(ask rollout.ProbeOf) *api.Sample {
+// sample returns the next of the results that the Play has under a name, unless it can measure.
+func (a *answers) sample(name string, ask rollout.ProbeOf) *api.Sample {
 	if measured := a.play.measured(a.world, ask); measured != nil {
 		return measured
 	}
-	_, name := spec.SplitServiceID(ask.Service)
 	ok := true
 	if all := a.play.Probes[name]; len(all) > 0 {
 		ok = all[min(a.turns[name], len(all)-1)]

@@ -22,6 +22,7 @@ type Played struct {
 	Outcome, Reason string
 	Took            time.Duration
 	Events          []string // texts of Describe
+	Notifications   []Notification
 	Services        map[string]*ServicePlayed
 
 	play  *Play
@@ -41,6 +42,7 @@ type ServicePlayed struct {
 	Unavailable     int // highest number of slots without a serving task
 	Surge           int // highest number of tasks beside the slots
 	Tasks           []PlayedTask
+	Alerts          []*api.Alert // that are raised at the end
 
 	least, most int // replicas, of both releases
 }
@@ -89,6 +91,7 @@ func (p *Played) note(v state.View, w *World, deltas []state.Delta) {
 	p.last = w.Now
 	touched := map[string]bool{}
 	for _, d := range deltas {
+		p.notify(v, d)
 		if text := w.Describe(d); text != "" {
 			p.Events = append(p.Events, strings.Split(text, "\n")...)
 		}
@@ -159,7 +162,7 @@ func (p *Played) end(number uint64) *Played {
 			s.Ops = append(s.Ops, p.op(v, ro.Journal[0].Places, op))
 		}
 		if svc != nil {
-			s.Tasks = p.tasks(v, svc)
+			s.Tasks, s.Alerts = p.tasks(v, svc), svc.Alerts
 		}
 		if p.Outcome == "" && (s.Outcome == "paused" || s.Outcome == "needs_operator") {
 			p.Outcome, p.Reason = s.Outcome, name+": "+s.Reason

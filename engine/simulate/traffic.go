@@ -131,12 +131,7 @@ func (p *Play) measured(w *World, ask rollout.ProbeOf) *api.Sample {
 		return nil
 	}
 	v, now := w.State.View(), w.Now
-	r := v.Rollout(v.Service(ask.Service).GetRolloutId())
 	return p.Measure(ask, func(before bool, window time.Duration) *api.TrafficCount {
-		version := r.GetToVersion()
-		if before {
-			version = r.GetFromVersion()
-		}
-		return m.count(version, now.Add(-window), now)
+		return m.count(v.Probed(v.Service(ask.Service), before), now.Add(-window), now)
 	})
 }

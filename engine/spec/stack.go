@@ -116,7 +116,9 @@ func serviceEffect(old, new *api.ServiceSpec) string {
 }
 
 func stackOnly(s *api.StackSpec) *api.StackSpec {
-	return &api.StackSpec{Name: s.Name, OnFailure: s.OnFailure, MaxParallel: s.MaxParallel, Labels: s.Labels}
+	return &api.StackSpec{
+		Name: s.Name, OnFailure: s.OnFailure, MaxParallel: s.MaxParallel, Labels: s.Labels, Notify: s.Notify,
+	}
 }
 
 // ServiceID returns the id of a service, which is unique in the cluster: "tick/influxdb". A service

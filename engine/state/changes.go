@@ -175,6 +175,7 @@ func (w *writer) deleteStack(name string) {
 	for _, n := range w.NetworksOf(name) {
 		w.delete(networkTable, n)
 	}
+	w.declareWebhooks(name, nil)
 	w.delete(stackTable, st)
 	w.forgetBundles()
 }

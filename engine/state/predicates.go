@@ -41,3 +41,13 @@ func CompareSlots(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), 
 func SortSlots(slots []*api.Slot) {
 	slices.SortFunc(slots, func(a, b *api.Slot) int { return CompareSlots(a.Key, b.Key) })
 }
+
+// Probed returns the version of a service whose traffic probes judge: the one that it runs or is being updated to, or
+// the one before its newest rollout. After a rollback, that isn't the rollout's new version, which gets no requests.
+func (v View) Probed(svc *api.Service, before bool) string {
+	r := v.Rollout(svc.GetRolloutId())
+	if before && r != nil || r.GetPhase() == api.PhaseRollback {
+		return r.FromVersion
+	}
+	return svc.GetVersion()
+}

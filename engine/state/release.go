@@ -105,6 +105,7 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 	stopped := st.Stopped
 	st.Stopped, st.Removed = stopped && keepStopped && !st.Removed, false
 	w.put(stackTable, st)
+	w.declareWebhooks(r.Stack, r.Spec)
 	declared := map[string]bool{}
 	for _, s := range r.Spec.Services {
 		declared[s.Name] = true

@@ -124,6 +124,11 @@ func (w *writer) removeSecret(r *api.RemoveSecret) error {
 			}
 		}
 	}
+	for _, h := range w.Webhooks() {
+		if h.Secret == r.Id {
+			return refuse(InUse, "secret %q is in use by webhook %q", name, h.Name)
+		}
+	}
 	for _, s := range values {
 		w.delete(secretTable, s)
 	}

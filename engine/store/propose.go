@@ -43,6 +43,9 @@ func (s *Store) Propose(ctx context.Context, c *api.Command) (state.Result, erro
 	if err != nil {
 		return state.Result{}, fmt.Errorf("cannot encode the command: %w", err)
 	}
+	if s.proposed != nil {
+		defer func(start time.Time) { s.proposed(time.Since(start)) }(time.Now())
+	}
 	// Even raft.Apply can block for long, as raft waits for the disk.
 	return s.call(ctx, func(within time.Duration) outcome {
 		f := s.raft.Apply(data, within)

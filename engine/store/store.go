@@ -28,6 +28,8 @@ type Config struct {
 	TrailingLogs uint64
 	// SnapshotThreshold is the number of entries between snapshots; 0: 8192.
 	SnapshotThreshold uint64
+	// Proposed, if set, is called with the time that each proposal has taken.
+	Proposed func(time.Duration)
 
 	// disk, if set, wraps raft's log, so that tests can make writes fail.
 	disk func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
@@ -43,6 +45,7 @@ var defaultTiming = Timing{500 * time.Millisecond, 500 * time.Millisecond, 250 *
 // Store is one engine's replica of the state.
 type Store struct {
 	raft     *raft.Raft
+	proposed func(time.Duration) // may be nil
 	state    *state.State
 	log      *slog.Logger
 	id       raft.ServerID
@@ -92,7 +95,8 @@ func Open(c Config) (*Store, error) {
 		logged: logged,
 		state:  state.New(), log: c.Logger, id: raft.ServerID(c.NodeID), timing: c.Timing,
 		leading: make(chan bool, 16), files: f, disk: newRetryLog(f.logs, f.stable, c.Logger),
-		resign: &resignation{raftLeads: make(chan bool, 16), end: make(chan struct{})},
+		resign:   &resignation{raftLeads: make(chan bool, 16), end: make(chan struct{})},
+		proposed: c.Proposed,
 	}
 	// One request at a time: in raft 1.7, a pipeline can deadlock after its follower rejects a request,
 	// and it has no measurable benefit.

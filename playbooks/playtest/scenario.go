@@ -235,6 +235,23 @@ func (s *scenario) nodeDown(name string, after *time.Duration) error {
 	return nil
 }
 
+// probed refuses names that are neither that of a service nor SERVICE:ALERT.
+func (s *scenario) probed(name string) error {
+	if !strings.Contains(name, ":") {
+		return s.known("probes", name)
+	}
+	var all []string
+	for _, svc := range s.play.After.Spec.Services {
+		for _, a := range svc.Alerts {
+			all = append(all, svc.Name+":"+a.Name)
+		}
+	}
+	if slices.Contains(all, name) {
+		return nil
+	}
+	return hinted(fmt.Errorf("t.simulate: probes names alert %q, which doesn't exist", name), name, all)
+}
+
 // known refuses services that neither release has.
 func (s *scenario) known(arg, service string) error {
 	names := map[string]bool{}
@@ -258,7 +275,7 @@ func (s *scenario) probes() error {
 	}
 	s.play.Probes = map[string][]bool{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if err := s.known("probes", name); err != nil {
+		if err := s.probed(name); err != nil {
 			return err
 		}
 		list, ok := all[name].(starlark.Iterable)

@@ -41,7 +41,9 @@ a dict gives the time that they are ready before.
 after a time from the start of the release.`},
 		{name: "probes", text: "{}",
 			doc: `Results of the probes of a service's rollout, in turn; the last one repeats: {"web": [True, False]}.
-By default, all are good.`},
+Those of an alert are under "SERVICE:ALERT". By default, all are good.`},
+		{name: "watch", text: "None",
+			doc: `Check the alerts during the release, and for this long after it: "10m". None: they aren't checked.`},
 		{name: "requests", text: "{}",
 			doc: `Requests per second that arrive at a service's published ports: {"web": 200}.
 They are spread over its tasks as the ingress would, by the weights of r.traffic() if there are any.
@@ -76,6 +78,8 @@ The simulation ends with the release, or when only an operator could continue it
   .running(SERVICE, VERSION)   number of tasks that serve, of one version or of both
   .max_unavailable(SERVICE)    largest number of slots without a serving task at any moment
   .max_surge(SERVICE)          largest number of tasks in addition to the slots
+  .alerts(SERVICE)    with watch: the reasons of the alerts that are raised at the end, by name
+  .notifications      what notify() would send: .to, .type, .text, .at
   .events             what an operator would have seen, as text
   .duration           in seconds`,
 	example: `s = t.simulate("web.star", unhealthy = ["web@new"])
@@ -88,6 +92,12 @@ func (t *tester) simulate(c *call) (starlark.Value, error) {
 	play, err := t.play(c)
 	if err != nil {
 		return nil, err
+	}
+	if v := c.value("watch"); v != starlark.None {
+		text, _ := starlark.AsString(v)
+		if play.Watch, err = time.ParseDuration(text); err != nil || play.Watch <= 0 {
+			return nil, c.errorf("watch", `must be a time such as "10m", not %s`, show(v))
+		}
 	}
 	kills, every, err := c.kills()
 	if err != nil {

@@ -16,9 +16,10 @@ import (
 // simulationValue returns the result of t.simulate.
 func simulationValue(p *simulate.Played) starlark.Value {
 	d := starlark.StringDict{
-		"release":  starlark.String(p.Outcome),
-		"duration": seconds(p.Took),
-		"events":   stringList(p.Events),
+		"release":       starlark.String(p.Outcome),
+		"duration":      seconds(p.Took),
+		"events":        stringList(p.Events),
+		"notifications": notificationsValue(p.Notifications),
 	}
 	of := func(name string, more []param, do func(*call, *simulate.ServicePlayed) (starlark.Value, error)) {
 		m := &method{name: name, params: append([]param{{name: "service", position: true}}, more...)}
@@ -37,6 +38,13 @@ func simulationValue(p *simulate.Played) starlark.Value {
 	plain("outcome", func(s *simulate.ServicePlayed) starlark.Value { return starlark.String(s.Outcome) })
 	plain("ops", func(s *simulate.ServicePlayed) starlark.Value { return opsValue(s.Ops) })
 	plain("tasks", func(s *simulate.ServicePlayed) starlark.Value { return tasksValue(s.Tasks) })
+	plain("alerts", func(s *simulate.ServicePlayed) starlark.Value {
+		all := starlark.NewDict(len(s.Alerts))
+		for _, a := range s.Alerts {
+			_ = all.SetKey(starlark.String(a.Name), starlark.String(a.Reason)) // it isn't frozen yet
+		}
+		return frozen(all)
+	})
 	plain("max_unavailable", func(s *simulate.ServicePlayed) starlark.Value {
 		return starlark.MakeInt(s.Unavailable)
 	})
@@ -112,6 +120,17 @@ func tasksValue(tasks []simulate.PlayedTask) starlark.Value {
 		l.Append(starlarkstruct.FromStringDict(starlark.String("task"), starlark.StringDict{
 			"slot": starlark.String(t.Slot), "version": starlark.String(t.Version),
 			"node": starlark.String(t.Node), "state": starlark.String(t.State),
+		}))
+	}
+	return frozen(l)
+}
+
+func notificationsValue(all []simulate.Notification) starlark.Value {
+	l := starlark.NewList(nil)
+	for _, n := range all {
+		l.Append(starlarkstruct.FromStringDict(starlark.String("notification"), starlark.StringDict{
+			"to": starlark.String(n.To), "type": starlark.String(n.Type), "text": starlark.String(n.Text),
+			"at": seconds(n.At),
 		}))
 	}
 	return frozen(l)

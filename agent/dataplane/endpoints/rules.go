@@ -58,7 +58,7 @@ func (t *table) routesOf(s *api.EndpointService, r *api.RouteSpec, targets []*ap
 	rule := &api.Rule{
 		Host: r.Host, Path: r.Path, StripPath: r.StripPath, Headers: r.Headers, RequestHeaders: r.RequestHeaders,
 		Allow: r.Allow, MaxBody: r.MaxBody, Timeout: r.Timeout, Closed: s.Idle,
-		AccessLog: r.AccessLog,
+		AccessLog: r.AccessLog, Tracing: t.routing.Tracing,
 	}
 	if r.Auth != "" {
 		rule.Users = strings.Fields(string(s.Secrets[r.Auth]))

@@ -60,7 +60,7 @@ func (b *backend) set(r *api.Route) {
 	b.service = r.Service
 	b.proxied, b.steered, b.newPercent = r.ProxyProtocol, r.Steered, int(r.NewPercent)
 	b.share.Store(shareOf(r))
-	b.logs.Store(r.Rule.GetAccessLog() > 0)
+	b.logs.Store(r.Rule.GetAccessLog() > 0 || r.Rule.GetTracing() != nil)
 	b.lead(r.Targets)
 }
 

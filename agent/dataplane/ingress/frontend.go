@@ -17,6 +17,7 @@ import (
 
 	"orch/agent/dataplane/accesslog"
 	"orch/agent/dataplane/sockets"
+	"orch/agent/dataplane/tracing"
 	"orch/engine/api"
 	"orch/engine/wake"
 )
@@ -39,6 +40,7 @@ type frontend struct {
 	certificates *certificates
 	proxies      *proxies
 	logAccess    func(*accesslog.Entry)
+	trace        func(*tracing.Span, *accesslog.Entry)
 	tls          *tls.Config
 	work         *sync.WaitGroup         // of the publisher: connections that tasks terminate outlive the listener
 	published    atomic.Bool             // a service publishes the port, and gets what no rule takes

@@ -126,7 +126,7 @@ func (two *http2) routed(h http.Handler) http.Handler {
 			Host: []byte(r.Host), Target: []byte(r.RequestURI),
 			Authorization: []byte(r.Header.Get("Authorization")), Body: max(0, r.ContentLength),
 			Peer: peerOf(r.Context()),
-		})
+		}, func() string { return r.Header.Get("Traceparent") })
 		if to.record != nil {
 			w = to.record.asked2(w, r)
 			defer to.record.end2(r)

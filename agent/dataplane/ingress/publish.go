@@ -18,6 +18,7 @@ import (
 
 	"orch/agent/dataplane/accesslog"
 	"orch/agent/dataplane/sockets"
+	"orch/agent/dataplane/tracing"
 	"orch/engine/api"
 	"orch/engine/wake"
 )
@@ -38,6 +39,8 @@ type Publisher struct {
 	Ended func()
 	// LogAccess, if set, gets the requests that rules with access_log take.
 	LogAccess func(*accesslog.Entry)
+	// Trace, if set, gets the sampled requests that rules with tracing take.
+	Trace func(*tracing.Span, *accesslog.Entry)
 	// Limits are those of protocol "http".
 	Limits Limits
 
@@ -117,7 +120,7 @@ func (p *Publisher) publish(routes []*api.Route) (listening []*frontend) {
 				backend: p.backend(r), hostIP: r.HostIp, port: r.Port, address: address, protocol: r.Protocol,
 				inside: r.Inside, sockets: p.Sockets, logger: p.Logger, tried: make(chan struct{}),
 				certificates: &p.certificates, proxies: &p.proxies, work: &p.work,
-				logAccess: p.LogAccess,
+				logAccess: p.LogAccess, trace: p.Trace,
 			}
 			if f.secure() {
 				f.tls = newTLS(&p.certificates, &p.tickets)
@@ -307,19 +310,35 @@ func (p *Publisher) ClosedPorts() (all []*api.ClosedPort) {
 // InFlight counts the connections to each of the tasks, leaving out those without any. It
 // includes connections of ports that are no longer published.
 func (p *Publisher) InFlight(tasks map[string]bool) map[string]uint32 {
+	all := map[string]uint32{}
+	p.eachBackend(func(b *backend) { b.inFlight(tasks, all) })
+	return all
+}
+
+// Open counts the connections and requests that are in flight to any task.
+func (p *Publisher) Open() (sum uint32) {
+	p.eachBackend(func(b *backend) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		for _, n := range b.counts {
+			sum += uint32(n)
+		}
+	})
+	return sum
+}
+
+func (p *Publisher) eachBackend(do func(*backend)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	all := map[string]uint32{}
 	for _, f := range p.frontends {
-		f.inFlight(tasks, all)
+		do(f.backend)
 		for _, b := range f.byRule {
-			b.inFlight(tasks, all)
+			do(b)
 		}
 	}
 	for _, b := range p.closed {
-		b.inFlight(tasks, all)
+		do(b)
 	}
-	return all
 }
 
 // forget removes ports that are no longer published and have no connections; p.mu is held.

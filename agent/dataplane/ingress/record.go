@@ -7,13 +7,16 @@ import (
 	"time"
 
 	"orch/agent/dataplane/accesslog"
+	"orch/agent/dataplane/tracing"
 )
 
-// record collects what the access log gets of a request. A nil record stands for a request that isn't logged: its
-// methods do nothing.
+// record collects what the access log and a trace get of a request. A nil record stands for a request that is neither
+// logged nor traced: its methods do nothing.
 type record struct {
 	accesslog.Entry
-	log            func(*accesslog.Entry)
+	front          *frontend
+	logged         bool
+	span           *tracing.Span // nil: it isn't traced
 	start          time.Time
 	sent, received tally
 	failure        error // why no task answered, or why the response isn't complete
@@ -32,22 +35,27 @@ func (t *tally) add(n int) {
 // same.
 const statusGone = 499
 
-// record starts the record of a request that a rule takes, or returns nil if it isn't logged.
-func (f *frontend) record(r route) *record {
+// record starts the record of a request that a rule takes, or returns nil if it needs none.
+func (f *frontend) record(r route, traceparent func() string) *record {
 	percent := uint64(r.rule.AccessLog)
 	// Of 100 consecutive requests, percent are logged, evenly spread.
-	if percent == 0 || f.logAccess == nil || r.to.logged.Add(1)*percent%100 >= percent {
+	logged := percent > 0 && f.logAccess != nil && r.to.logged.Add(1)*percent%100 < percent
+	var span *tracing.Span
+	if r.rule.Tracing != nil && f.trace != nil {
+		span = tracing.Start(r.rule.Tracing, r.rule.Path, traceparent())
+	}
+	if !logged && span == nil {
 		return nil
 	}
 	r.to.mu.Lock()
 	service := r.to.service
 	r.to.mu.Unlock()
-	return &record{log: f.logAccess, start: time.Now(), Entry: accesslog.Entry{
+	return &record{front: f, logged: logged, span: span, start: time.Now(), Entry: accesslog.Entry{
 		Service: service, ClientIP: r.from.address, Scheme: r.from.scheme,
 	}}
 }
 
-// asked records an HTTP/1 request as the client has sent it.
+// asked records an HTTP/1 request as the client has sent it, and makes its span the parent of the task's.
 func (r *record) asked(q *request) {
 	if r == nil {
 		return
@@ -58,6 +66,10 @@ func (r *record) asked(q *request) {
 	}
 	r.UserAgent, r.Referer = string(q.value("user-agent")), string(q.value("referer"))
 	r.RequestID = string(q.value("x-request-id"))
+	if r.span != nil {
+		q.drop(func(name []byte) bool { return is(name, "traceparent") })
+		q.forward([]byte("traceparent: " + r.span.Traceparent()))
+	}
 }
 
 // answers records that the response begins, and which task sent it, if any.
@@ -97,7 +109,12 @@ func (r *record) end() {
 	if r.failure != nil {
 		r.Error = r.failure.Error()
 	}
-	r.log(&r.Entry)
+	if r.span != nil {
+		r.front.trace(r.span, &r.Entry)
+	}
+	if r.logged {
+		r.front.logAccess(&r.Entry)
+	}
 }
 
 // toClient returns what counts the bytes of the response's body.

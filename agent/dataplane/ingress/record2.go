@@ -14,6 +14,9 @@ func (r *record) asked2(w http.ResponseWriter, q *http.Request) http.ResponseWri
 	}
 	r.Method, r.Host, r.URI, r.Protocol = q.Method, q.Host, q.RequestURI, "HTTP/2"
 	r.UserAgent, r.Referer, r.RequestID = q.UserAgent(), q.Referer(), q.Header.Get("X-Request-Id")
+	if r.span != nil {
+		q.Header.Set("Traceparent", r.span.Traceparent())
+	}
 	if q.Body != http.NoBody {
 		q.Body = &countedBody{q.Body, &r.received}
 	}

@@ -33,7 +33,7 @@ type route struct {
 const challengePath = "/.well-known/acme-challenge/"
 
 // route returns where a request goes, or the response to one that tasks don't get.
-func (f *frontend) route(from client, q *rules.Request) (route, *refusal) {
+func (f *frontend) route(from client, q *rules.Request, traceparent func() string) (route, *refusal) {
 	all := f.routing.Load()
 	if all == nil {
 		return route{to: f.backend, from: from}, nil
@@ -51,7 +51,7 @@ func (f *frontend) route(from client, q *rules.Request) (route, *refusal) {
 	to, answer := route{from: from}, rules.Unknown
 	if rule != nil {
 		to.to, to.rule = all.to[rule.Index], rule
-		to.record = f.record(to) // before the answer: checking a password takes time
+		to.record = f.record(to, traceparent) // before the answer: checking a password takes time
 		answer = rule.Answer(q)
 	}
 	if answer != nil {
@@ -93,7 +93,7 @@ func (x *exchange) choose() *refusal {
 	to, refused := x.front.route(from, &rules.Request{
 		Host: q.authority, Target: q.target, Authorization: q.value("authorization"), Peer: peer,
 		Body: q.body.length,
-	})
+	}, func() string { return string(q.value("traceparent")) })
 	x.route = to
 	x.record.asked(q)
 	if x.whole {

@@ -23,6 +23,7 @@ import (
 	"orch/agent/dataplane/ingress"
 	"orch/agent/dataplane/relay"
 	"orch/agent/dataplane/sockets"
+	"orch/agent/dataplane/tracing"
 	"orch/agent/detached"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
@@ -119,9 +120,10 @@ func serve(ctx context.Context, wallet Wallet, dir string, number, before int, u
 	defer p.end()
 	p.ctx = ctx
 	access := accesslog.New(&accesslog.File{Path: filepath.Join(dir, accessFile)})
+	traces := &tracing.Exporter{Logger: p.log}
 	p.ports = &ingress.Publisher{
 		Logger: p.log, Sockets: p.sockets, Dial: p.dial, Ended: p.hub.ended, Closed: p.hub.portsChanged,
-		LogAccess: access.Add,
+		LogAccess: access.Add, Trace: traces.Add,
 	}
 	p.hub.closed = p.ports.ClosedPorts
 	p.names = &dns.Server{Logger: p.log, Sockets: p.sockets}
@@ -138,6 +140,7 @@ func serve(ctx context.Context, wallet Wallet, dir string, number, before int, u
 		p.ports.Run(ctx)
 	})
 	parts.Go(func() { access.Run(logging) })
+	parts.Go(func() { traces.Run(logging) })
 	parts.Go(func() { p.names.Run(ctx) })
 	parts.Go(func() { p.give(ctx, giving) })
 	parts.Go(func() { p.look(ctx, files[0]) })

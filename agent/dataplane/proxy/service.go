@@ -67,7 +67,7 @@ func (s service) Traffic(
 func (s service) Totals(
 	context.Context, *connect.Request[api.TotalsRequest],
 ) (*connect.Response[api.TotalsResponse], error) {
-	return connect.NewResponse(&api.TotalsResponse{Services: s.p.ports.Totals()}), nil
+	return connect.NewResponse(&api.TotalsResponse{Services: s.p.ports.Totals(), InFlight: s.p.ports.Open()}), nil
 }
 
 func (s service) Inspect(

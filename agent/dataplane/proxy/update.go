@@ -177,7 +177,7 @@ func (c *Proxy) Traffic(ctx context.Context, q *api.TrafficQuery) (*api.TrafficC
 
 // Totals returns the requests to all services since the newest process started. Those of older processes aren't added:
 // the sum would fall when such a process ends.
-func (c *Proxy) Totals(ctx context.Context) ([]*api.ServiceTraffic, error) {
+func (c *Proxy) Totals(ctx context.Context) (*api.TotalsResponse, error) {
 	p := c.active()
 	if p == nil || p.hangs.Load() {
 		return nil, nil
@@ -189,7 +189,7 @@ func (c *Proxy) Totals(ctx context.Context) ([]*api.ServiceTraffic, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.Msg.Services, nil
+	return r.Msg, nil
 }
 
 // AccessLog passes the lines of the access log about a stack or a service, given by id, to emit. name is that of this

@@ -44,6 +44,7 @@ func PrintSpec(to io.Writer, spec *api.StackSpec) error {
 	rest := &api.StackSpec{
 		Name: spec.Name, Networks: spec.Networks, Volumes: spec.Volumes, Secrets: spec.Secrets, Configs: spec.Configs,
 		OnFailure: spec.OnFailure, MaxParallel: spec.MaxParallel, Labels: spec.Labels, Origin: spec.Origin,
+		Notify: spec.Notify,
 	}
 	e := specEncoder{fields: map[protoreflect.FullName][]protoreflect.FieldDescriptor{}}
 	e.message(rest.ProtoReflect(), 0)

@@ -27,7 +27,7 @@ connected to their ports, oldest first. The cluster keeps the newest 10,000
 entries, also in its backups.
 
 ` + "`orch audit -n 0 -f -o json >> FILE`" + ` exports them all and then new ones, one
-JSON object a line.`,
+JSON object a line; ` + "`... | logger -t orch`" + ` sends them to syslog.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 		if err := cli.CheckOutput(output, "text", "json"); err != nil {
@@ -48,6 +48,9 @@ JSON object a line.`,
 				text := e.About + ": " + e.Did
 				if e.Detail != "" {
 					text += " (" + e.Detail + ")"
+				}
+				if e.From != "" {
+					text += ", from " + e.From
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "%s  %-12s %s\n", e.Time.AsTime().Local().Format(time.DateTime), e.By,
 					show.Line(text))

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -31,6 +32,10 @@ Events arrive in order. A delivery that fails is repeated for an hour;
 
 func webhookAdd() *cobra.Command {
 	r := &api.PutWebhookRequest{}
+	events := ""
+	for row := range slices.Chunk(notify.Important, 3) {
+		events += "\n  " + strings.Join(row, " ")
+	}
 	cmd := &cobra.Command{
 		Use: "add NAME URL", Short: "Add a webhook, or replace one", Args: cli.Exactly("a name", "a URL"),
 		Long: `Send events by POST requests to a URL; - reads it from standard input, since it
@@ -41,13 +46,16 @@ With --format otlp, the URL is that of an OpenTelemetry collector, such as
 http://collector:4318/v1/traces. It gets each release that has ended as a trace,
 with a span for each step of its rollouts.
 
-Without --on, these events are sent:
-  ` + strings.Join(notify.Important[:3], " ") + "\n  " + strings.Join(notify.Important[3:6], " ") + "\n  " +
-			strings.Join(notify.Important[6:], " "),
+With job:STACK/JOB for the URL, that job runs with the text as last argument.
+
+Without --on, these events are sent:` + events,
 		Example: "  orch webhook add ops https://hooks.slack.com/services/...\n" +
 			"  orch webhook add ci https://ci.example.com/orch --on 'release.*' --stack shop",
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			r.Name, r.Url = args[0], args[1]
+			if job, ok := strings.CutPrefix(r.Url, "job:"); ok {
+				r.Url, r.Job = "", job
+			}
 			if r.Url == "-" {
 				line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 				if line == "" {
@@ -64,6 +72,7 @@ Without --on, these events are sent:
 	}
 	cmd.Flags().StringArrayVar(&r.On, "on", nil, "`type` of events, such as node.down or 'release.*'; may be repeated")
 	cmd.Flags().StringVar(&r.Stack, "stack", "", "only events of this `stack`")
+	cmd.Flags().StringVar(&r.Template, "template", "", "`text` with fields, such as '{stack}: {message}'")
 	cmd.Flags().StringVar(&r.Format, "format", "", "json, slack, discord or otlp; default: by the URL")
 	return cmd
 }
@@ -78,13 +87,19 @@ func webhookLs() *cobra.Command {
 		return r.Msg.Webhooks, nil
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.Webhook) *cli.Table {
-		t := &cli.Table{Header: []string{"NAME", "HOST", "FORMAT", "ON", "STACK", "LAST", "ERROR"}}
+		t := &cli.Table{Header: []string{"NAME", "TO", "FORMAT", "ON", "STACK", "LAST", "ERROR"}}
 		for _, h := range all {
 			last := "never"
 			if h.At != nil {
 				last = cli.Ago(h.At)
 			}
-			t.Add(h.Name, h.Host, h.Format, cmp.Or(strings.Join(h.On, " "), "important"), cmp.Or(h.Stack, "all"),
+			to := h.Host
+			if h.Job != "" {
+				to, h.Format = "job "+h.Job, ""
+			} else if h.Secret != "" {
+				to = "secret " + strings.TrimPrefix(h.Secret, "/")
+			}
+			t.Add(h.Name, to, h.Format, cmp.Or(strings.Join(h.On, " "), "important"), cmp.Or(h.Stack, "all"),
 				last, h.Error)
 		}
 		return t

@@ -21,6 +21,7 @@ type routeFlags struct {
 	cas, proxies                    []string
 	roots, keyID, macFile, email, o string
 	dns                             dnsFlags
+	tracing                         api.Tracing
 }
 
 func routeSettings() *cobra.Command {
@@ -76,6 +77,9 @@ COMMAND present|cleanup RECORD VALUE, like lego's provider "exec".`,
 	flags.StringVar(&f.email, "email", "", "`address` at which CAs reach you")
 	flags.StringArrayVar(&f.proxies, "trusted-proxy", nil, "`address` or network of a load balancer whose "+
 		"X-Forwarded-For is believed; repeat it for others; \"\" for none")
+	flags.StringVar(&f.tracing.Url, "traces", "", "`URL` of an OpenTelemetry collector that gets spans of requests, "+
+		"by OTLP over HTTP; \"\" for none")
+	flags.Uint32Var(&f.tracing.Percent, "traces-percent", 1, "`percentage` of the requests that start a trace")
 	f.dns.add(cmd)
 	cli.OutputFlag(cmd, &f.o)
 	return cmd
@@ -104,6 +108,11 @@ func (f *routeFlags) request(cmd *cobra.Command) (*api.SetRouteSettingsRequest, 
 				r.TrustedProxies = append(r.TrustedProxies, p)
 			}
 		}
+	}
+	if set("traces") {
+		r.Tracing = &f.tracing
+	} else if set("traces-percent") {
+		return nil, cli.Exit(2, "orch: --traces-percent needs --traces URL")
 	}
 	set("ca")
 	for _, url := range f.cas {
@@ -185,5 +194,8 @@ func printRouteSettings(cmd *cobra.Command, m *api.RouteSettingsStatus) error {
 	t.Row("DNS", dnsText(s.Dns))
 	t.Row("e-mail", s.Email)
 	t.Row("trusted proxies", strings.Join(s.TrustedProxies, " "))
+	if s.Tracing != nil {
+		t.Row("traces", fmt.Sprintf("%s, %d %% of the requests", s.Tracing.Url, s.Tracing.Percent))
+	}
 	return t.Flush()
 }

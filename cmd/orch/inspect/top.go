@@ -28,8 +28,9 @@ func topCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "top [STACK | STACK/SERVICE]", Short: "Show what nodes, services and tasks use", Args: cli.UpTo(1),
 		Long: `Show the CPU, memory, network and disk that nodes, services and tasks use, and
-the requests to services, refreshed every second until Ctrl-C. Without a
-terminal, or with --once, it measures for one second and exits.
+the requests to services, refreshed every second. The keys c, m, r and n sort by
+CPU, memory, requests and name; / filters by name, the arrows scroll, q quits.
+Without a terminal, or with --once, it measures for one second and exits.
 
 CPU % is 100 for one CPU of a task or a service, and for all CPUs of a node. MEM
 leaves out files in the page cache that weren't used recently. A task includes
@@ -51,9 +52,8 @@ REQUESTS/S are those by published ports and routes; of tcp, connections.`,
 		if strings.Contains(t.request.Stack, "/") {
 			t.request.Stack, t.request.Service = "", t.request.Stack
 		}
-		p := show.NewPainter(cmd.OutOrStdout())
-		if output != "json" && !once && p.Width > 0 {
-			return t.watch(cmd.Context(), p, output == "wide")
+		if output != "json" && !once && show.NewPainter(cmd.OutOrStdout()).Width > 0 {
+			return t.watch(cmd.Context(), output == "wide")
 		}
 		l, err := t.measure(cmd.Context())
 		if err != nil {
@@ -107,25 +107,4 @@ func (t *top) measure(ctx context.Context) (*load.Load, error) {
 		return nil, ctx.Err()
 	}
 	return t.next(ctx)
-}
-
-// watch updates the tables on a terminal until ctx ends. While the cluster doesn't answer, it says so and retries.
-func (t *top) watch(ctx context.Context, p *show.Painter, wide bool) error {
-	p.Block("Measuring …\n")
-	for {
-		l, err := t.next(ctx)
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case err != nil && (t.last == nil || connect.CodeOf(err) != connect.CodeUnavailable):
-			return err
-		case err != nil:
-			p.Block("Retrying: " + clients.Explain(err) + "\n")
-		case l != nil:
-			p.Block(loadText(l, p.Room(), wide))
-		}
-		if !wake.Sleep(ctx, topEvery) {
-			return nil
-		}
-	}
 }

@@ -1,0 +1,99 @@
+package tracing
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+
+	common "go.opentelemetry.io/proto/otlp/common/v1"
+	resource "go.opentelemetry.io/proto/otlp/resource/v1"
+	trace "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+
+	"orch/agent/dataplane/accesslog"
+	"orch/engine/wake"
+)
+
+const (
+	mostWaiting = 4096 // spans; further ones are dropped
+	flushEvery  = time.Second
+	sendWithin  = 5 * time.Second
+	warnEvery   = time.Minute
+)
+
+// Exporter sends spans in batches while Run runs. Requests never wait for a collector: what it doesn't take in time is
+// dropped, with a warning. It is safe for concurrent use.
+type Exporter struct {
+	Logger *slog.Logger
+
+	news   wake.Signal
+	warned time.Time
+
+	mu        sync.Mutex
+	collector string // of the newest span
+	waiting   []*trace.Span
+}
+
+// Add adds the span of a request that has ended.
+func (x *Exporter) Add(s *Span, e *accesslog.Entry) {
+	ended := s.end(e)
+	x.mu.Lock()
+	if x.collector = s.collector; len(x.waiting) < mostWaiting {
+		x.waiting = append(x.waiting, ended)
+	}
+	x.mu.Unlock()
+	x.news.Set()
+}
+
+// Run sends until ctx ends, and then what is left.
+func (x *Exporter) Run(ctx context.Context) {
+	x.news.Each(ctx, func() {
+		wake.Sleep(ctx, flushEvery)
+		x.flush()
+	})
+	x.flush()
+}
+
+func (x *Exporter) flush() {
+	x.mu.Lock()
+	collector, batch := x.collector, x.waiting
+	x.waiting = nil
+	x.mu.Unlock()
+	if batch == nil {
+		return
+	}
+	err := send(collector, batch)
+	if err == nil && len(batch) == mostWaiting {
+		err = errors.New("there are too many: lower --traces-percent of `orch route settings`")
+	}
+	if err != nil && time.Since(x.warned) > warnEvery {
+		x.warned = time.Now()
+		x.Logger.Warn("spans of requests were dropped", "error", err)
+	}
+}
+
+func send(collector string, batch []*trace.Span) error {
+	host, _ := os.Hostname()
+	from := []*common.KeyValue{text("service.name", "orch-ingress"), text("host.name", host)}
+	body, err := proto.Marshal(&trace.TracesData{ResourceSpans: []*trace.ResourceSpans{{
+		Resource: &resource.Resource{Attributes: from}, ScopeSpans: []*trace.ScopeSpans{{Spans: batch}},
+	}}})
+	if err != nil {
+		return err
+	}
+	client := http.Client{Timeout: sendWithin}
+	r, err := client.Post(collector, "application/x-protobuf", bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	defer r.Body.Close()
+	if r.StatusCode/100 != 2 {
+		return errors.New("the collector answers " + r.Status)
+	}
+	return nil
+}

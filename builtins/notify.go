@@ -1,0 +1,85 @@
+package builtins
+
+import (
+	"slices"
+	"strings"
+
+	"go.starlark.net/starlark"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+var recipientKind = Kind{Name: "secret or job", Stub: "secret_ | job_", read: func(v starlark.Value) (any, error) {
+	if v.Type() == "secret" || v.Type() == "job" {
+		return v, nil
+	}
+	return nil, wrongHint("a secret or a job", v, `a URL has a token: use secret("chat", from_env = "CHAT_URL")`)
+}}
+
+var notifyFunc = &Func{
+	Name: "notify",
+	Doc: "Sends events of the stack to a webhook, or runs a job for each.\n" +
+		"They arrive in order. A delivery that fails is retried for an hour; `orch webhook ls` shows why.",
+	Returns: "notify",
+	Params: []Param{
+		{Name: "to", Kind: recipientKind, Position: true,
+			Doc: "A secret whose value is the URL; or a job of the stack, which gets the text as its last argument " +
+				"and runs at no other time."},
+		{Name: "on", Kind: list(textKind), Default: "[]",
+			Doc: `Types of events, as ` + "`orch events`" + ` shows them: ["release.*", "node.down"]. Without any, ` +
+				"those of the stack after which somebody may have to act."},
+		{Name: "template", Kind: textKind, Default: "None",
+			Doc: "The text, with the fields " + strings.Join(spec.TemplateFields, " ") + `. None means "{text}".`},
+		{Name: "format", Kind: choice(api.FormatJSON, api.FormatSlack, api.FormatDiscord), Default: "None",
+			Doc: "Of requests to a URL. None: that of Slack or Discord for their URLs, else json."},
+	},
+	Example: `notify(secret("chat", from_env = "CHAT_URL"), on = ["release.*"], template = "{stack}: {message}")`,
+	build: func(c *call) (starlark.Value, error) {
+		n := &api.NotifySpec{
+			On: c.strings("on"), Template: c.str("template"), Format: c.str("format"), Origin: c.origin(),
+		}
+		to := get[starlark.Value](c, "to")
+		switch to := to.(type) {
+		case *Value:
+			n.Name = to.name
+		case *Service:
+			if n.Name, n.Job = to.spec.Name, true; n.Format != "" {
+				c.errorf("format", "a job gets a text: leave format out")
+			}
+			if to.spec.GetJob().GetSchedule() != "" {
+				c.errorf("to", "job %q has a schedule: declare another one for events", n.Name)
+			}
+		}
+		for _, pattern := range n.On {
+			if err := spec.CheckEventType(pattern); err != nil {
+				c.errorf("on", "%v", err)
+			}
+		}
+		if err := spec.CheckTemplate(n.Template); err != nil {
+			c.errorf("template", "%v", err)
+		}
+		v := c.made("notify", n.Name, n, nil)
+		v.of = to
+		return v, nil
+	},
+}
+
+// notifications adds those of the stack, with their secrets.
+func (b *stackBuilder) notifications() {
+	for _, v := range b.valuesOf("notify") {
+		n := v.spec.(*api.NotifySpec)
+		b.run.reach(v)
+		if slices.ContainsFunc(b.spec.Notify, func(o *api.NotifySpec) bool { return o.Name == n.Name }) {
+			b.report(n.Origin, "%q is notified twice: list all of its events in one notify()", n.Name)
+		}
+		b.spec.Notify = append(b.spec.Notify, n)
+		if secret, ok := v.of.(*Value); ok {
+			b.collect(secret, secret.message())
+		} else if job := b.services[n.Name]; job != nil && job.isJob() {
+			job.spec.Job.OnDemand = true
+		} else if n.Job {
+			b.report(n.Origin, "job %q is not in the stack: add it to jobs", n.Name)
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package simulate
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/alert"
+	"orch/engine/api"
+	"orch/engine/event"
+	"orch/engine/notify"
+	"orch/engine/rollout"
+	"orch/engine/state"
+)
+
+// alerts checks the alerts that are due, if the Play watches them. It returns next, or an earlier time at which one is.
+func (r *run) alerts(next time.Time) (time.Time, error) {
+	if r.Watch == 0 {
+		return next, nil
+	}
+	if r.watches == nil {
+		r.watches = map[string]*alert.Watch{}
+	}
+	v := r.State.View()
+	for _, svc := range v.ServicesOf(r.After.Spec.Name) {
+		for _, a := range svc.Spec.Alerts {
+			due, err := r.check(v, svc, a)
+			if err != nil {
+				return next, err
+			}
+			if next.IsZero() || due.Before(next) {
+				next = due
+			}
+		}
+	}
+	return next, nil
+}
+
+// check checks an alert if it is due, and returns when it is next.
+func (r *run) check(v state.View, svc *api.Service, a *api.AlertSpec) (due time.Time, err error) {
+	name := svc.Name + ":" + a.Name
+	if r.watches[name] == nil {
+		r.watches[name] = &alert.Watch{}
+	}
+	w := r.watches[name]
+	if r.Now.Before(w.Due) {
+		return w.Due, nil
+	}
+	ask := func(p rollout.ProbeOf) *api.Sample { return r.Prober.(*answers).sample(name, p) }
+	if change := w.Judge(svc, a, alert.Sample(v, svc, a, r.Play.Strategy, ask), r.Now); change != nil {
+		_, err = r.Propose(&api.Command{Kind: &api.Command_SetAlert{SetAlert: change}})
+	}
+	return w.Due, err
+}
+
+// Notification is an event that a webhook of the playbook would get.
+type Notification struct {
+	To, Type, Text string
+	At             time.Duration // since the release began
+}
+
+// notify records the notifications that a change causes.
+func (p *Played) notify(v state.View, d state.Delta) {
+	for _, h := range v.Webhooks() {
+		for _, e := range event.Describe(d) {
+			if e.Time = timestamppb.New(p.last); notify.Wants(h, e) {
+				p.Notifications = append(p.Notifications,
+					Notification{short(h.Name), e.Type, notify.Fill(h.Template, "", e), p.last.Sub(p.begun)})
+			}
+		}
+	}
+}

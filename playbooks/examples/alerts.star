@@ -1,0 +1,25 @@
+"""A service that watches itself, and reports to a chat."""
+
+def unwell(r):
+    """Returns what is wrong with the service, or None."""
+    if r.ready * 2 < r.replicas:
+        return "only %d of %d tasks serve" % (r.ready, r.replicas)
+    errors = r.check(probe.traffic("error_rate", below = 0.05))
+    if not errors.ok and r.check(probe.http("https://payments.example.com/")).ok:  # else it isn't our fault
+        return errors.reason
+    return None
+
+web = service(
+    "web",
+    image = "shop:2",
+    replicas = 4,
+    ports = [port(8080, publish = 80, protocol = "http")],
+    health = health.http("/", port = 8080),
+    alerts = [alert("unwell", when = unwell, after = "2m")],
+)
+
+stack(
+    "shop",
+    services = [web],
+    notify = [notify(secret("chat", from_env = "CHAT_URL"), template = "@ops {stack}: {message}")],
+)
