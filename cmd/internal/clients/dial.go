@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"sync"
@@ -57,11 +58,7 @@ func dialSaved(name string, c *Context) (Cluster, *renewer, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot use context %q: %w", name, err)
 	}
-	var addresses []string
-	for _, e := range creds.Engines {
-		addresses = append(addresses, e.Address)
-	}
-	h := enginepool.New(func() []string { return addresses }, wallet.Client(ca.ProtoHTTP))
+	h := pool(creds.Engines, wallet)
 	r := &renewer{name: name, saved: c, key: key, wallet: wallet, http: h}
 	r.client = apiconnect.NewClusterServiceClient(h, enginepool.URL, ClientOptions())
 	return apiconnect.NewClusterServiceClient(h, enginepool.URL, connect.WithInterceptors(r), ClientOptions()), r, nil
@@ -73,12 +70,29 @@ func Anonymous(info *api.LoginInfo) (Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	return apiconnect.NewClusterServiceClient(pool(info.Engines, wallet), enginepool.URL, ClientOptions()), nil
+}
+
+// LoggedIn returns a client with the credentials of a login, which are neither saved nor renewed.
+func LoggedIn(creds *api.OperatorCredentials, keyPEM []byte) (Cluster, error) {
+	key, err := parseKeyPEM(string(keyPEM))
+	if err != nil {
+		return nil, err
+	}
+	wallet, err := ca.NewWallet(walletCredentials(key, creds))
+	if err != nil {
+		return nil, err
+	}
+	return apiconnect.NewClusterServiceClient(pool(creds.Engines, wallet), enginepool.URL, ClientOptions()), nil
+}
+
+// pool returns an HTTP client of whichever engine answers.
+func pool(engines []*api.Peer, wallet *ca.Wallet) *http.Client {
 	var addresses []string
-	for _, e := range info.Engines {
+	for _, e := range engines {
 		addresses = append(addresses, e.Address)
 	}
-	h := enginepool.New(func() []string { return addresses }, wallet.Client(ca.ProtoHTTP))
-	return apiconnect.NewClusterServiceClient(h, enginepool.URL, ClientOptions()), nil
+	return enginepool.New(func() []string { return addresses }, wallet.Client(ca.ProtoHTTP))
 }
 
 // dialSSH returns a connection to the daemon of an engine's host: the system's ssh runs `orch host stdio` there.

@@ -59,10 +59,7 @@ func setStack(action, done string) func(context.Context, clients.Cluster, url.Va
 }
 
 // do makes the change that a form asks for, and leads back to its page, which shows the result.
-func (s *Server) do(w http.ResponseWriter, r *http.Request) {
-	if !permitted(w, r) {
-		return
-	}
+func (s *session) do(w http.ResponseWriter, r *http.Request) {
 	action := actions[r.PostFormValue("action")]
 	if action == nil {
 		http.Error(w, "there is no such action", http.StatusBadRequest)
@@ -72,7 +69,7 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		text = clients.Explain(err)
 	}
-	sessionOf(r).tell(text)
+	s.tell(text)
 	back := r.PostFormValue("back")
 	if !strings.HasPrefix(back, "/") || strings.HasPrefix(back, "//") || strings.ContainsRune(back, '\\') {
 		back = "/" // not to another site
@@ -81,10 +78,7 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request) {
 }
 
 // run runs a command in a task, and sends its output as it comes.
-func (s *Server) run(w http.ResponseWriter, r *http.Request) {
-	if !permitted(w, r) {
-		return
-	}
+func (s *session) run(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	command := &api.TunnelCommand{Argv: []string{"sh", "-c", r.PostFormValue("command")}}
 	start := &api.TunnelStart{Target: r.PostFormValue("task"), What: &api.TunnelStart_Command{Command: command}}

@@ -21,7 +21,7 @@ import (
 const mostTiles = 1500
 
 // cluster is the view of the whole cluster: a column with its tasks for each node, and the stacks.
-func (s *Server) cluster(_ context.Context, snap *snapshot) (*tree.Element, error) {
+func (s *session) cluster(_ context.Context, snap *snapshot) (*tree.Element, error) {
 	used := snap.used()
 	byNode := map[string][]*api.Task{}
 	for _, t := range snap.tasks.Tasks {
@@ -54,6 +54,9 @@ func (s *Server) cluster(_ context.Context, snap *snapshot) (*tree.Element, erro
 		items = append(items, element("stacks", "stacks", nil, stacks...))
 	} else {
 		items = append(items, element("stacks", "no-stacks", nil))
+	}
+	if len(snap.networks) > 0 {
+		items = append(items, element("networks", "networks", snap.networks))
 	}
 	return element("main", "cluster", snap.info.Cluster.GetName(), items...), nil
 }

@@ -15,7 +15,7 @@ import (
 const audited = 100
 
 // events is the view of what has happened, in all stacks or in one, and, for admins, of what operators did.
-func (s *Server) events(stack string) content {
+func (s *session) events(stack string) content {
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		var rows []*tree.Element
 		for i, e := range slices.Backward(snap.events) {
@@ -38,4 +38,17 @@ func (s *Server) events(stack string) content {
 		}
 		return element("main", "events", stack, items...), nil
 	}
+}
+
+// health returns the newest changes of the health of a task or of a service's tasks, given by id.
+func (s *snapshot) health(id string) *tree.Element {
+	const most = 10
+	kinds := []string{"task.running", "task.ready", "task.unready", "task.failed", "task.lost"}
+	var all []*api.Event
+	for _, e := range slices.Backward(s.events) {
+		if len(all) < most && (e.Task == id || e.Stack+"/"+e.Service == id) && slices.Contains(kinds, e.Type) {
+			all = append(all, e)
+		}
+	}
+	return element("health", "history", all)
 }

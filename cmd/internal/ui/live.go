@@ -26,7 +26,7 @@ import (
 //	patch    a list of tree.Patch
 //	lines    a list of logLine
 //	problem  why what is shown may be old; empty: it is current again
-func (s *Server) live(w http.ResponseWriter, r *http.Request) {
+func (s *session) live(w http.ResponseWriter, r *http.Request) {
 	address, err := url.Parse(r.URL.Query().Get("page"))
 	if err != nil {
 		http.Error(w, "the address of the page is invalid", http.StatusBadRequest)
@@ -54,7 +54,7 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	defer sources.Wait()
 	defer cancel()
 	shown := make(chan struct{}) // closed once the page has a place for lines
-	sources.Go(func() { s.follow(ctx, show, shown, sessionOf(r), send) })
+	sources.Go(func() { s.follow(ctx, show, shown, send) })
 	if request := logsOf(address); request != nil {
 		sources.Go(func() {
 			select {
@@ -101,8 +101,8 @@ func (e event) write(w http.ResponseWriter) error {
 
 // follow sends the changes of a view until ctx ends. The first patch is the whole of it, as the cluster may have
 // changed since the page was sent; then it closes shown.
-func (s *Server) follow(
-	ctx context.Context, show content, shown chan<- struct{}, own *session, send func(string, any) bool,
+func (s *session) follow(
+	ctx context.Context, show content, shown chan<- struct{}, send func(string, any) bool,
 ) {
 	var snap *snapshot
 	var last *tree.Element
@@ -129,7 +129,7 @@ func (s *Server) follow(
 			patches = tree.Diff(last, now)
 		}
 		for i := range patches {
-			patches[i].HTML = own.sign(patches[i].HTML)
+			patches[i].HTML = s.sign(patches[i].HTML)
 		}
 		if len(patches) > 0 && !send("patch", patches) {
 			return
@@ -167,7 +167,7 @@ func logsOf(address *url.URL) *api.LogsRequest {
 }
 
 // lines sends the lines of logs until ctx ends. After an interruption it continues with the next line.
-func (s *Server) lines(ctx context.Context, request *api.LogsRequest, send func(string, any) bool) {
+func (s *session) lines(ctx context.Context, request *api.LogsRequest, send func(string, any) bool) {
 	for {
 		stream, err := s.client.Logs(ctx, connect.NewRequest(request))
 		if err == nil {

@@ -16,7 +16,7 @@ import (
 
 // rollout is the view of a service's newest rollout: its journal, both versions side by side, and the source of its
 // strategy with the line that it is at.
-func (s *Server) rollout(id string) content {
+func (s *session) rollout(id string) content {
 	var source *api.GetPlaybookResponse
 	var at string // the rollout that source is of
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
@@ -67,7 +67,7 @@ type opRow struct {
 }
 
 // newestRollout returns the status of a service's newest rollout.
-func (s *Server) newestRollout(ctx context.Context, id string) (*api.RolloutStatus, error) {
+func (s *session) newestRollout(ctx context.Context, id string) (*api.RolloutStatus, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := s.client.WatchRollout(ctx, connect.NewRequest(&api.WatchRolloutRequest{Service: id}))

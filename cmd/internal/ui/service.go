@@ -17,7 +17,7 @@ import (
 )
 
 // service is the view of a service: why it waits, its tasks, and its log.
-func (s *Server) service(id string) content {
+func (s *session) service(id string) content {
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		svc := snap.service(id)
 		if svc == nil {
@@ -40,7 +40,7 @@ func (s *Server) service(id string) content {
 		for _, t := range snap.tasksOf(func(t *api.Task) bool { return t.ServiceId == id }) {
 			rows = append(rows, snap.taskRow(t))
 		}
-		items = append(items, element("tasks", "tasks", nil, rows...), element("log-of", "log", id))
+		items = append(items, element("tasks", "tasks", nil, rows...), snap.health(id), element("log-of", "log", id))
 		return element("main", "service", id, items...), nil
 	}
 }
@@ -65,7 +65,7 @@ func (s *snapshot) traffic(id string) *load.Service {
 }
 
 // explain returns why a service, a slot or a task doesn't run.
-func (s *Server) explain(ctx context.Context, id string) (*tree.Element, error) {
+func (s *session) explain(ctx context.Context, id string) (*tree.Element, error) {
 	e, err := answer(s.client.Explain(ctx, connect.NewRequest(&api.ExplainRequest{Id: id})))
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 )
 
 // stack is the view of a stack: its services and what they depend on, its routes and its releases.
-func (s *Server) stack(name string) content {
+func (s *session) stack(name string) content {
 	var releases []*api.Release
 	known := ""
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {

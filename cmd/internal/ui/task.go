@@ -8,7 +8,7 @@ import (
 )
 
 // task is the view of a task: its attempts before, what it uses, its log, and a console for those who may enter it.
-func (s *Server) task(id string) content {
+func (s *session) task(id string) content {
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		why, err := s.explain(ctx, id)
 		if err != nil {
@@ -24,7 +24,7 @@ func (s *Server) task(id string) content {
 				head.Task = &row
 			}
 		}
-		items := []*tree.Element{element("head", "task-head", head), why, element("log-of", "log", id)}
+		items := []*tree.Element{element("head", "task-head", head), why, snap.health(id), element("log-of", "log", id)}
 		if head.Task != nil && snap.may(api.RoleDeploy) {
 			items = append(items, element("enter", "console", id))
 		}

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/cookiejar"
-	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
@@ -80,6 +80,12 @@ func (c *cluster) ListNodes(
 	return respond(c, &api.ListNodesResponse{Nodes: []*api.Node{{Id: "n", Name: evil, Status: "up"}}, Leader: "n"})
 }
 
+func (c *cluster) ListNetworks(
+	context.Context, *connect.Request[api.ListNetworksRequest],
+) (*connect.Response[api.ListNetworksResponse], error) {
+	return respond(c, &api.ListNetworksResponse{})
+}
+
 func (c *cluster) ListTasks(
 	context.Context, *connect.Request[api.ListTasksRequest],
 ) (*connect.Response[api.ListTasksResponse], error) {
@@ -136,33 +142,40 @@ func (c *cluster) RestartService(
 
 // browser is a client of a page.
 type browser struct {
-	*testing.T
+	testing.TB
 	http.Client
 	url string
 }
 
-// serve serves the page of a cluster, and returns a browser that is logged in.
-func serve(t *testing.T, c *cluster) (*Server, *browser) {
-	page := New(c)
-	server := httptest.NewServer(page)
-	ctx, cancel := context.WithCancel(t.Context())
+// serve serves the page of a cluster, and returns a browser that has logged in with key.
+func serve(t testing.TB, c *cluster) (key string, b *browser) {
+	logins, key := Own(c)
+	b = visit(t, listen(t, logins))
+	if code, text := b.get("/login?key=" + key); code != http.StatusOK {
+		t.Fatalf("cannot log in: %d %s", code, text)
+	}
+	return key, b
+}
+
+// listen serves a page, and returns its URL.
+func listen(t testing.TB, logins Logins) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
 	var work sync.WaitGroup
-	work.Go(func() { page.Run(ctx) })
-	t.Cleanup(func() {
-		cancel()
-		server.CloseClientConnections()
-		server.Close()
-		work.Wait()
-	})
+	work.Go(func() { _ = Serve(t.Context(), l, logins) })
+	t.Cleanup(work.Wait)
+	return "http://" + l.Addr().String()
+}
+
+// visit returns a new browser.
+func visit(t testing.TB, address string) *browser {
 	jar, err := cookiejar.New(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &browser{t, http.Client{Jar: jar}, server.URL}
-	if code, text := b.get("/login?key=" + page.Key()); code != http.StatusOK {
-		t.Fatalf("cannot log in: %d %s", code, text)
-	}
-	return page, b
+	return &browser{t, http.Client{Jar: jar}, address}
 }
 
 func (b *browser) get(path string) (int, string) {
@@ -192,16 +205,8 @@ func (b *browser) token() string {
 }
 
 func TestSessions(t *testing.T) {
-	page, b := serve(t, newFake(1))
-	key := page.Key()
-	for i, want := range []int{http.StatusOK, http.StatusUnauthorized} {
-		if r, err := http.Get(b.url + "/login?key=" + key); err != nil || r.StatusCode != want {
-			t.Errorf("use %d of a key: %v, %v", i+1, r, err)
-		} else {
-			r.Body.Close()
-		}
-	}
-	for _, path := range []string{"/", "/stack/shop", "/live?page=/", "/login", "/login?key="} {
+	used, b := serve(t, newFake(1))
+	for _, path := range []string{"/", "/stack/shop", "/live?page=/", "/login", "/login?key=", "/login?key=" + used} {
 		r, err := http.Get(b.url + path)
 		if err != nil || r.StatusCode != http.StatusUnauthorized {
 			t.Errorf("%s without a session: %v, %v", path, r, err)
@@ -340,7 +345,7 @@ func TestLive(t *testing.T) {
 // BenchmarkLive renders and compares the page of a cluster with 1,000 tasks, of which one changes.
 func BenchmarkLive(b *testing.B) {
 	c := newFake(1000)
-	s := New(c)
+	s := newSession(b.Context(), c)
 	for i := 0; b.Loop(); i++ {
 		c.set(7, i%2 == 0, "")
 		snap, err := s.watcher.take(b.Context(), nil)

@@ -25,6 +25,8 @@ const (
 	// historyEvery is the time between two questions about the last hour: the answers are large, and have a sample for
 	// each quarter of a minute.
 	historyEvery = 15 * time.Second
+	// idleCheck is the time between two snapshots without viewers, which end the sessions of expired logins.
+	idleCheck = time.Hour
 	// answerWithin is how long the cluster may take for a snapshot.
 	answerWithin = 10 * time.Second
 	keptEvents   = 500
@@ -32,12 +34,13 @@ const (
 
 // snapshot is what pages show of a cluster at one time.
 type snapshot struct {
-	at     time.Time
-	info   *api.InfoResponse
-	stacks []*api.StackStatus
-	nodes  *api.ListNodesResponse
-	tasks  *api.ListTasksResponse
-	events []*api.Event // the newest ones, oldest first
+	at       time.Time
+	info     *api.InfoResponse
+	stacks   []*api.StackStatus
+	nodes    *api.ListNodesResponse
+	tasks    *api.ListTasksResponse
+	networks []*api.NetworkStatus // as old as usage
+	events   []*api.Event         // the newest ones, oldest first
 	// usage is the newest answer of the nodes, before the one before it, or nil, and history the newest one with what
 	// was used during the last hour.
 	usage, before, history *api.GetUsageResponse
@@ -50,6 +53,7 @@ type snapshot struct {
 // watcher takes snapshots of a cluster while somebody looks at it.
 type watcher struct {
 	client clients.Cluster
+	denied func()      // is called once the cluster no longer accepts the client
 	news   wake.Signal // something has happened
 	looked wake.Signal // there is a viewer
 
@@ -60,8 +64,8 @@ type watcher struct {
 	events  []*api.Event
 }
 
-func newWatcher(client clients.Cluster) *watcher {
-	return &watcher{client: client, changed: make(chan struct{})}
+func newWatcher(client clients.Cluster, denied func()) *watcher {
+	return &watcher{client: client, denied: denied, changed: make(chan struct{})}
 }
 
 // run takes snapshots until ctx ends.
@@ -85,6 +89,7 @@ func (w *watcher) run(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			case <-w.looked.C():
+			case <-time.After(idleCheck):
 			}
 		}
 		start := time.Now()
@@ -130,6 +135,10 @@ func (w *watcher) refresh(ctx context.Context) {
 	last := w.last
 	w.mu.Unlock()
 	next, err := w.take(ctx, last)
+	if code := connect.CodeOf(err); code == connect.CodeUnauthenticated || code == connect.CodePermissionDenied {
+		w.denied()
+		return
+	}
 	if err != nil {
 		if last == nil {
 			last = &snapshot{}
@@ -163,9 +172,12 @@ func (w *watcher) take(ctx context.Context, last *snapshot) (*snapshot, error) {
 	})
 	if last != nil {
 		s.usage, s.before, s.usageAt = last.usage, last.before, last.usageAt
-		s.history, s.historyAt = last.history, last.historyAt
+		s.history, s.historyAt, s.networks = last.history, last.historyAt, last.networks
 	}
 	if time.Since(s.usageAt) >= usageEvery {
+		if r, err := answer(w.client.ListNetworks(ctx, connect.NewRequest(&api.ListNetworksRequest{}))); err == nil {
+			s.networks = r.Networks
+		}
 		request := &api.GetUsageRequest{History: time.Since(s.historyAt) >= historyEvery}
 		u, err := answer(w.client.GetUsage(ctx, connect.NewRequest(request)))
 		if err == nil { // without a leader, nobody asks the nodes

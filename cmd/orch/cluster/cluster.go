@@ -15,7 +15,7 @@ import (
 func clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Create, inspect, back up and maintain a cluster"}
 	cmd.AddCommand(clusterInit(), clusterToken(), clusterLogin(), clusterLeave(), clusterInfo(), clusterDoctor(),
-		clusterBackup(), clusterRestore(),
+		clusterUI(), clusterBackup(), clusterRestore(),
 		clusterRecover(), clusterCA(), clusterAutolock(), clusterUnlock(), clusterUnlockKey())
 	return cmd
 }

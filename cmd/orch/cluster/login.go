@@ -11,18 +11,13 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"slices"
 	"time"
 
-	"connectrpc.com/connect"
-	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/spf13/cobra"
-	"golang.org/x/oauth2"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
-	"orch/engine/ca"
 )
 
 func loginCommand() *cobra.Command {
@@ -44,15 +39,7 @@ login of the context in use.`,
 		if err != nil {
 			return err
 		}
-		key, csr, err := clients.NewKey()
-		if err != nil {
-			return err
-		}
-		_, digest, err := ca.ParseRequest(csr)
-		if err != nil {
-			return err
-		}
-		token, err := idToken(cmd, info.Settings, digest, quiet)
+		login, back, err := inBrowser(cmd, info.Settings, quiet)
 		if err != nil {
 			return err
 		}
@@ -60,11 +47,11 @@ login of the context in use.`,
 		if err != nil {
 			return err
 		}
-		r, err := client.Login(cmd.Context(), connect.NewRequest(&api.LoginRequest{IdToken: token, Csr: csr}))
+		creds, err := login.finish(cmd.Context(), client, back)
 		if err != nil {
 			return err
 		}
-		c, err := clients.NewContext(r.Msg, key)
+		c, err := clients.NewContext(creds, login.key)
 		if err != nil {
 			return err
 		}
@@ -74,7 +61,7 @@ login of the context in use.`,
 		}
 		err = clients.UseContext(name)
 		return cli.Report(cmd, err, "You are logged in to %s; your role is %s. Commands use the context %s.",
-			info.ClusterName, r.Msg.Role, name)
+			info.ClusterName, creds.Role, name)
 	}
 	cmd.Flags().StringVar(&name, "name", "", "`name` of the context (default: that of the cluster)")
 	cmd.Flags().BoolVar(&quiet, "no-browser", false, "only print the address to open")
@@ -112,78 +99,50 @@ func loginContext(args []string, name *string) (*clients.Context, error) {
 // loginWithin is how long an operator may take at the provider.
 const loginWithin = 5 * time.Minute
 
-// idToken has the operator log in at the provider, in a browser, and returns the ID token with a nonce (OpenID Connect
-// Core 1.0, authorization code flow, with PKCE and a loopback address as in RFC 8252).
-func idToken(cmd *cobra.Command, s *api.LoginSettings, nonce string, quiet bool) (string, error) {
+// inBrowser has the operator log in at the provider, and returns the query that the browser comes back with, to a
+// loopback address as in RFC 8252.
+func inBrowser(cmd *cobra.Command, s *api.LoginSettings, quiet bool) (*providerLogin, url.Values, error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), loginWithin)
 	defer cancel()
-	provider, err := oidc.NewProvider(ctx, s.Issuer)
-	if err != nil {
-		return "", fmt.Errorf("cannot reach the provider %s: %w", s.Issuer, err)
-	}
 	redirect, err := url.Parse(s.Redirect)
 	if err != nil {
-		return "", err // an engine has checked it
+		return nil, nil, err // an engine has checked it
 	}
 	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", redirect.Port()))
 	if err != nil {
-		return "", fmt.Errorf("cannot wait for the browser: %w", err)
+		return nil, nil, fmt.Errorf("cannot wait for the browser: %w", err)
 	}
 	redirect.Host = fmt.Sprintf("%s:%d", redirect.Hostname(), l.Addr().(*net.TCPAddr).Port)
-	config := oauth2.Config{
-		ClientID: s.ClientId, ClientSecret: s.ClientSecret, Endpoint: provider.Endpoint(),
-		RedirectURL: redirect.String(), Scopes: scopes(provider),
-	}
-	state, verifier := rand.Text(), oauth2.GenerateVerifier()
-	codes, failures := make(chan string, 1), make(chan error, 1)
+	state, back := rand.Text(), make(chan url.Values, 1)
 	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: http.HandlerFunc(
 		func(w http.ResponseWriter, r *http.Request) {
-			q := r.URL.Query()
-			switch {
-			case r.URL.Path != redirect.Path || q.Get("state") != state:
+			if r.URL.Path != redirect.Path || r.URL.Query().Get("state") != state {
 				http.NotFound(w, r)
 				return
-			case q.Get("code") == "":
-				failures <- fmt.Errorf("the provider refused: %s %s", q.Get("error"), q.Get("error_description"))
-			default:
-				codes <- q.Get("code")
 			}
-			fmt.Fprintln(w, "You can close this page and return to the terminal.")
+			const done = "You can close this page and return to the terminal.\n"
+			w.Header().Set("Content-Length", fmt.Sprint(len(done)))
+			fmt.Fprint(w, done)
+			_ = http.NewResponseController(w).Flush() // before the server is closed
+			select {
+			case back <- r.URL.Query():
+			default: // the page was reloaded
+			}
 		})}
 	go func() { _ = server.Serve(l) }() // ends with Close
 	defer server.Close()
-	address := config.AuthCodeURL(state, oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier))
-	fmt.Fprintf(cmd.ErrOrStderr(), "Log in at\n%s\n", address)
+	login, err := startLogin(ctx, s, redirect.String(), state)
+	if err != nil {
+		return nil, nil, err
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "Log in at\n%s\n", login.address)
 	if !quiet {
-		cli.OpenBrowser(address)
+		cli.OpenBrowser(login.address)
 	}
 	select {
 	case <-ctx.Done():
-		return "", errors.New("nobody has logged in")
-	case err := <-failures:
-		return "", err
-	case code := <-codes:
-		t, err := config.Exchange(ctx, code, oauth2.VerifierOption(verifier))
-		if err != nil {
-			return "", fmt.Errorf("the provider refused: %w", err)
-		}
-		token, ok := t.Extra("id_token").(string)
-		if !ok {
-			return "", errors.New("the provider has sent no ID token: it has to support OpenID Connect")
-		}
-		return token, nil
+		return nil, nil, errors.New("nobody has logged in")
+	case query := <-back:
+		return login, query, nil
 	}
-}
-
-// scopes returns what to ask a provider for. Some know the groups only if they are asked for, others refuse unknown
-// scopes.
-func scopes(p *oidc.Provider) []string {
-	all := []string{oidc.ScopeOpenID, "profile", "email"}
-	var known struct {
-		Scopes []string `json:"scopes_supported"`
-	}
-	if err := p.Claims(&known); err == nil && slices.Contains(known.Scopes, "groups") {
-		all = append(all, "groups")
-	}
-	return all
 }

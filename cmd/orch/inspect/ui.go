@@ -1,13 +1,8 @@
 package inspect
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net"
-	"net/http"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,43 +20,22 @@ func uiCommand() *cobra.Command {
 what runs where, why something waits, rollouts as they happen, logs, and what
 would happen if a node were lost. The page has your rights in the cluster. Only
 this machine can reach it, and only a browser that was opened with the printed
-link, which works once.`,
+link, which works once. ` + "`orch cluster ui`" + ` serves it to all operators.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 		if err != nil {
 			return fmt.Errorf("cannot serve the page: %w", err)
 		}
-		server := ui.New(client)
-		link := fmt.Sprintf("http://%s/login?key=%s", l.Addr(), server.Key())
+		logins, key := ui.Own(client)
+		link := fmt.Sprintf("http://%s/login?key=%s", l.Addr(), key)
 		fmt.Fprintf(cmd.OutOrStdout(), "The page is at %s until Ctrl-C\n", link)
 		if !quiet {
 			cli.OpenBrowser(link)
 		}
-		return serveUI(cmd.Context(), l, server)
+		return ui.Serve(cmd.Context(), l, logins)
 	})
 	cmd.Flags().Uint16Var(&port, "port", 0, "`port` on 127.0.0.1; 0: any that is free")
 	cmd.Flags().BoolVar(&quiet, "no-browser", false, "only print the link")
 	return cmd
-}
-
-// serveUI serves a page until ctx ends.
-func serveUI(ctx context.Context, l net.Listener, page *ui.Server) error {
-	var work sync.WaitGroup
-	defer work.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	work.Go(func() { page.Run(ctx) })
-	server := &http.Server{
-		Handler: page, ReadHeaderTimeout: 10 * time.Second,
-		BaseContext: func(net.Listener) context.Context { return ctx }, // ends the streams
-	}
-	work.Go(func() {
-		<-ctx.Done()
-		server.Close()
-	})
-	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return err
-	}
-	return nil
 }

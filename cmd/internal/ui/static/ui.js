@@ -13,7 +13,7 @@ const parse = html => {
 function apply(patches) {
   const focused = document.activeElement && document.activeElement.id;
   const open = [...document.querySelectorAll("details[open][id]")].map(d => d.id);
-  const typed = [...document.querySelectorAll("input[id]")].filter(i => i.value !== i.defaultValue);
+  const typed = [...document.querySelectorAll("input[id], textarea[id]")].filter(i => i.value !== i.defaultValue);
   for (const p of patches) {
     const element = p.id && byId(p.id);
     if (p.op === "set" && element) element.replaceWith(parse(p.html));
@@ -61,19 +61,20 @@ const say = text => {
 };
 
 // A browser has few connections to one server, so pages that nobody sees close theirs.
-let stream = null, problem = "";
+let stream = null;
 function connect() {
   if (stream || document.hidden) return;
   if (byId("log")) byId("log").replaceChildren();
   stream = new EventSource("/live?page=" + encodeURIComponent(document.body.dataset.page));
-  stream.addEventListener("open", () => say(problem));
+  stream.addEventListener("open", () => say(""));
   stream.addEventListener("patch", e => apply(JSON.parse(e.data)));
   stream.addEventListener("lines", e => write(JSON.parse(e.data)));
-  stream.addEventListener("problem", e => say(problem = JSON.parse(e.data)));
+  stream.addEventListener("problem", e => say(JSON.parse(e.data)));
   stream.addEventListener("error", () => {
     say("The connection to orch was lost: this page is as it was then. Reconnecting …");
     if (stream.readyState === EventSource.CLOSED) {
       stream = null;
+      fetch("/live?page=none").then(r => r.status === 401 && location.reload(), () => {}); // the session has ended
       setTimeout(connect, 2000);
     } else if (byId("log")) {
       byId("log").replaceChildren(); // it starts again

@@ -1,0 +1,140 @@
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
+	"orch/cmd/internal/ui"
+	"orch/cmd/orch/deploy"
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// uiStack is the stack that serves the page.
+const uiStack = "orch-ui"
+
+const uiPlaybook = `"""The cluster's page, from "orch cluster ui on". It has no rights of its own."""
+
+stack(%[1]q, services = [service(
+    "page",
+    command = ["/proc/self/exe", "cluster", "ui", "serve", "%[2]d", %[3]q],  # the node's orch
+    env = {"ORCH_LOGIN": %[4]q},
+    constraints = ["node.role == engine"],
+    reschedule_after = "30s",  # browsers have to log in again when it moves
+    ports = [%[2]d],
+    routes = [route(%[5]q, tls = %[6]q)],
+    health = health.tcp(port = %[2]d),
+    update = rollout(order = "stop-first", monitor = "1s"),
+)])
+`
+
+func clusterUI() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "ui", Short: "Serve the cluster's page to all operators",
+		Long: `Serve the page of ` + "`orch ui`" + ` by HTTPS under a host name. Operators log in with
+their account (` + "`orch cluster login`" + `) or a one-time link, and have their own
+rights there.`,
+	}
+	cmd.AddCommand(uiOn(), uiLink(), uiOff(), uiServe())
+	return cmd
+}
+
+func uiOn() *cobra.Command {
+	route, port := &api.RouteSpec{Path: "/"}, uint16(0)
+	cmd := &cobra.Command{
+		Use: "on HOST", Short: "Serve the page under a host name", Args: cli.Exactly("a host name"),
+		Long: `Deploy the page as the stack ` + uiStack + `, with a route that every node serves.
+Run this again after the provider or the addresses of the engines have changed.`,
+		Example: "  orch cluster ui on orch.example.com",
+	}
+	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+		if route.Host = strings.ToLower(args[0]); route.Tls != api.TLSAcme && route.Tls != api.TLSInternal {
+			return cli.Exit(2, fmt.Sprintf("orch: --tls %s: want acme or internal", route.Tls))
+		}
+		if strings.ContainsAny(route.Host, ":/*") {
+			return cli.Exit(2, fmt.Sprintf("orch: %q is not a host name such as orch.example.com", args[0]))
+		}
+		login, err := client.GetLogin(cmd.Context(), connect.NewRequest(&api.GetLoginRequest{}))
+		if err != nil {
+			return err
+		}
+		routes, err := client.GetRouteSettings(cmd.Context(), connect.NewRequest(&api.GetRouteSettingsRequest{}))
+		if err != nil {
+			return err
+		}
+		ports := state.Defaults(routes.Msg.Settings)
+		address := strings.TrimSuffix(spec.RouteURL(route, ports.HttpPort, ports.HttpsPort), "/")
+		next := "`orch cluster ui link` prints a link to log in"
+		if login.Msg.Settings != nil {
+			login.Msg.Settings.Roles = nil // only the engines need them
+			next = "your provider has to allow the redirect URI " + address + ui.CallbackPath
+		}
+		info, err := json.Marshal(json.RawMessage(protojson.Format(login.Msg))) // without its random spaces
+		if err != nil {
+			return err
+		}
+		text := fmt.Sprintf(uiPlaybook, uiStack, port, address, info, route.Host, route.Tls)
+		return cli.Report(cmd, deploy.Generated(cmd, uiStack, text), "The page is at %s; %s", address, next)
+	})
+	cmd.Flags().StringVar(&route.Tls, "tls", api.TLSAcme, "`source` of the certificate: acme or internal")
+	cmd.Flags().Uint16Var(&port, "port", 4750, "`port` on 127.0.0.1 of the engine that runs it")
+	return cmd
+}
+
+func uiLink() *cobra.Command {
+	return &cobra.Command{
+		Use: "link [OPERATOR]", Short: "Print a one-time link to the page", Args: cli.UpTo(1),
+		Long: `Print a link that logs one browser in, with your rights or, by an admin, those
+of another operator. It has to be opened within 10 minutes, and the login lasts
+for 12 hours.`,
+		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+			address, err := uiAddress(cmd, client)
+			if err != nil {
+				return err
+			}
+			request := &api.CreateLoginLinkRequest{Operator: strings.Join(args, "")}
+			r, err := client.CreateLoginLink(cmd.Context(), connect.NewRequest(request))
+			if err == nil {
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s/login?key=%s\n", address, r.Msg.Key)
+			}
+			return err
+		}),
+	}
+}
+
+// uiAddress returns the URL of the page.
+func uiAddress(cmd *cobra.Command, client clients.Cluster) (string, error) {
+	r, err := client.ListServices(cmd.Context(), connect.NewRequest(&api.ListServicesRequest{}))
+	if err != nil {
+		return "", err
+	}
+	for _, st := range r.Msg.Stacks {
+		if st.Stack == uiStack && !st.Removed && len(st.Services) > 0 && len(st.Services[0].Urls) > 0 {
+			return strings.TrimSuffix(st.Services[0].Urls[0], "/"), nil
+		}
+	}
+	return "", errors.New("the cluster doesn't serve its page: `orch cluster ui on HOST` starts that")
+}
+
+func uiOff() *cobra.Command {
+	return &cobra.Command{
+		Use: "off", Short: "Stop serving the page, and log all browsers out", Args: cli.Exactly(),
+		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
+			request := &api.SetStackRequest{Name: uiStack, Action: api.StackRemove}
+			_, err := client.SetStack(cmd.Context(), connect.NewRequest(request))
+			if connect.CodeOf(err) == connect.CodeNotFound {
+				err = nil
+			}
+			return cli.Report(cmd, err, "The cluster doesn't serve its page any more.")
+		}),
+	}
+}

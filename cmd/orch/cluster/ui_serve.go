@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"syscall"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
+	"orch/cmd/internal/ui"
+	"orch/engine/api"
+)
+
+func uiServe() *cobra.Command {
+	return &cobra.Command{
+		Use: "serve PORT URL", Short: "Serve the page, as the task of its stack", Hidden: true,
+		Args: cli.Exactly("a port", "the page's URL"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := dropRoot(); err != nil {
+				return fmt.Errorf("cannot give up root: %w", err)
+			}
+			info, err := (&clients.Context{Login: []byte(os.Getenv("ORCH_LOGIN"))}).ParseLogin()
+			if err != nil {
+				return fmt.Errorf("ORCH_LOGIN is invalid: %w", err)
+			}
+			cluster, err := clients.Anonymous(info)
+			if err != nil {
+				return err
+			}
+			l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", args[0]))
+			if err != nil {
+				return fmt.Errorf("cannot serve the page: %w; choose another --port", err)
+			}
+			p := pageLogins{cluster, info.Settings, args[1]}
+			logins := ui.Logins{Link: p.byLink, LinkCommand: "orch cluster ui link", HTTPS: true}
+			if info.Settings != nil {
+				logins.Account = p.byAccount
+			}
+			return ui.Serve(cmd.Context(), l, logins)
+		},
+	}
+}
+
+// dropRoot continues as nobody, who can't read the keys of the engine on this host.
+func dropRoot() error {
+	const nobody = 65534
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	return errors.Join(syscall.Setgroups(nil), syscall.Setgid(nobody), syscall.Setuid(nobody))
+}
+
+// pageLogins gets a certificate of its operator for each browser.
+type pageLogins struct {
+	cluster  clients.Cluster // without rights
+	settings *api.LoginSettings
+	address  string // of the page
+}
+
+func (p pageLogins) byLink(ctx context.Context, link string) (clients.Cluster, error) {
+	key, csr, err := clients.NewKey()
+	if err != nil {
+		return nil, err
+	}
+	r, err := p.cluster.Login(ctx, connect.NewRequest(&api.LoginRequest{LinkKey: link, Csr: csr}))
+	if err != nil {
+		return nil, err
+	}
+	return clients.LoggedIn(r.Msg, key)
+}
+
+func (p pageLogins) byAccount(ctx context.Context, state string) (string, ui.Finish, error) {
+	login, err := startLogin(ctx, p.settings, p.address+ui.CallbackPath, state)
+	if err != nil {
+		return "", nil, err
+	}
+	return login.address, func(ctx context.Context, back url.Values) (clients.Cluster, error) {
+		creds, err := login.finish(ctx, p.cluster, back)
+		if err != nil {
+			return nil, err
+		}
+		return clients.LoggedIn(creds, login.key)
+	}, nil
+}
