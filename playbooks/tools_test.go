@@ -98,7 +98,7 @@ func TestDoc(t *testing.T) {
 		"":        "health.http",
 		"service": "replicas int, default 1",
 		"health":  "health.cmd(command",
-		"stack":   "stack(name, *, services = []",
+		"stack":   "stack( name, *, services = []",
 	} {
 		if got, err := Doc(name); err != nil || !strings.Contains(plain(got), want) {
 			t.Errorf("%s: %v\n%s", name, err, got)

@@ -88,7 +88,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 		views = "Info Plan WatchStack WatchRollout ListStacks ListReleases ListTasks ListServices ListNodes " +
 			"ListNetworks CheckNetworks ListVolumes InspectService InspectNode Logs Events ListSecrets RenewOperator " +
 			"ListRoutes GetRouteSettings GetUsage GetMetrics ListJobs ListWebhooks " +
-			"Explain GetPlaybook ListConfigs PreviewLoss GetLogin "
+			"Explain GetPlaybook ListConfigs PreviewLoss GetLogin GetRecipient CreateLoginLink "
 		deploys = "Apply SetStack RollbackStack ScaleService UpdateService RestartService RollbackService " +
 			"RemoveService SignalRollout PutSecret RemoveSecret RotateSecret RemoveVolume RetryRoute RenewRoute " +
 			"Tunnel OpenTunnel RunJob CancelJob "

@@ -2863,7 +2863,7 @@ func (x *ServiceTraffic) GetLatencySeconds() float64 {
 type RuntimeCalls struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Runtime       string                 `protobuf:"bytes,1,opt,name=runtime,proto3" json:"runtime,omitempty"`
-	Call          string                 `protobuf:"bytes,2,opt,name=call,proto3" json:"call,omitempty"` // prepare | start | inspect | stop | remove
+	Call          string                 `protobuf:"bytes,2,opt,name=call,proto3" json:"call,omitempty"` // name of the method, such as "start"
 	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
 	Seconds       float64                `protobuf:"fixed64,4,opt,name=seconds,proto3" json:"seconds,omitempty"` // sum
 	unknownFields protoimpl.UnknownFields

@@ -18,6 +18,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/notify"
 	"orch/engine/seal"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -163,7 +164,7 @@ func TestEventsArrive(t *testing.T) {
 
 // Chats get text that they show as it is.
 func TestBody(t *testing.T) {
-	e := &api.Event{Type: "release.rolled_back", "", Stack: "shop", Service: "web", Message: `<!channel> "x" & @everyone`}
+	e := &api.Event{Type: "release.rolled_back", Stack: "shop", Service: "web", Message: `<!channel> "x" & @everyone`}
 	for format, want := range map[string]string{
 		api.FormatSlack: `{"text":` +
 			`"prod: shop/web: release rolled back: \u0026lt;!channel\u0026gt; \"x\" \u0026amp; @everyone"}`,
@@ -194,7 +195,7 @@ func TestWants(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"[", "node", ""} {
-		if notify.CheckType(bad) == nil {
+		if spec.CheckEventType(bad) == nil {
 			t.Errorf("%q is accepted", bad)
 		}
 	}

@@ -8,7 +8,7 @@ a = service(
     replicas = "3",  ### replicas must be an int, not "3" \(string\)
     network_mode = "host",  ### does not take network_mode: .*network modes
     extra_hosts = {"a": "1.2.3"},  ### "1.2.3": write an IP address
-    dns = ["1.1.1.1"],  ### name resolution
+    dns = ["1.1.1.1:53"],  ### write an IP address, without a port
     stop_grace = 10,  ### duration such as "10s", not 10 \(int\).*write "10s"
     env = {"A": ["x"]},  ### env\["A"\] must be a string, not a list
     constraints = ["node.labels.disk = ssd"],  ### expected `key == value`
