@@ -121,8 +121,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	transport := &http.Transport{
 		TLSClientConfig: a.cfg.TLS, ForceAttemptHTTP2: true,
 		DialContext: (&net.Dialer{Timeout: dialWithin}).DialContext,
-		// When an engine's host dies, nothing closes the connection.
-		HTTP2: &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second},
+		// When an engine's host dies, nothing closes the connection. Heartbeats, at most 4 s apart, need no ping.
+		HTTP2: &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 2 * time.Second},
 	}
 	defer transport.CloseIdleConnections()
 	return session.Run(ctx, session.Config{

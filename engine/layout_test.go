@@ -21,7 +21,8 @@ var may = map[string][]string{
 	"engine/api":            {},
 	"engine/api/apiconnect": {"engine/api"},
 	"engine/spec":           {"engine/api"},
-	"engine/state":          {"engine/api", "engine/spec"},
+	"engine/state":          {"engine/api", "engine/spec", "engine/rows"},
+	"engine/rows":           {},
 	"engine/reconcile":      {"engine/api", "engine/spec", "engine/state", "engine/hours"},
 	"engine/rollout":        {"engine/api", "engine/spec", "engine/state", "engine/hours"},
 	"engine/release":        {"engine/api", "engine/spec", "engine/state", "engine/status"},
@@ -162,7 +163,7 @@ var banned = []struct {
 		"go.starlark.net", []string{"builtins", "playbooks", "playbooks/analysis", "playbooks/playtest", "cmd/orch"},
 		"Starlark never runs where state is changed",
 	},
-	{"github.com/hashicorp/go-memdb", []string{"engine/state"}, "rows are reached through state.View"},
+	{"github.com/tidwall/btree", []string{"engine/rows"}, "rows are reached through state.View"},
 	{"pgregory.net/rapid", []string{"engine/script"}, "it is for tests"},
 	{"text/tabwriter", []string{
 		"cmd/internal/show", "cmd/bench", "cmd/bench/network", "cmd/bench/cluster", "cmd/bench/scale"},

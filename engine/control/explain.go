@@ -17,5 +17,5 @@ func Explain(v state.View, t *api.Task, now time.Time) []*api.NodeFit {
 	}
 	p := planner{view: v, now: now}
 	r := p.request(planned{svc, reconcile.Service(v, svc, state.Everywhere, now)}, t)
-	return schedule.Explain(v.Nodes(), v.Tasks(), schedule.Specs(v), r)
+	return schedule.Explain(v, r)
 }

@@ -97,6 +97,10 @@ func (l *Loop) Run(ctx context.Context) error {
 		pause := min(time.Since(now), 50*time.Millisecond)
 		if len(pass.Changes) == 0 {
 			timer.Reset(d.sleep(time.Now()))
+			var followed <-chan struct{}
+			if len(d.follows) > 0 {
+				followed = l.Follower.News()
+			}
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
@@ -105,7 +109,7 @@ func (l *Loop) Run(ctx context.Context) error {
 					d.everything(l.Store.View())
 				}
 			case <-asked.news.C():
-			case <-l.Follower.News():
+			case <-followed:
 				d.followed()
 			case <-w.Wake():
 				if pause > time.Millisecond && !wake.Sleep(ctx, pause) {
@@ -203,7 +207,7 @@ func (d *dirty) sleep(now time.Time) time.Duration {
 // nodes or free room changed, those with unplaced tasks.
 func (d *dirty) changed(v state.View, changes []state.Change) {
 	touched := map[string]bool{} // services whose neighbours are marked, too
-	room := false
+	room, nodes := false, false
 	for _, c := range changes {
 		for _, delta := range c.Deltas {
 			row := delta.After
@@ -229,7 +233,7 @@ func (d *dirty) changed(v state.View, changes []state.Change) {
 				was, _ := delta.Before.(*api.Service)
 				room = room || len(was.GetAddresses()) > 0 && delta.After == nil // it frees addresses
 				if was != nil && was.Run != r.Run {
-					d.waiting(v, r.Stack)
+					d.waiting(v)
 				}
 			case *api.Release:
 				d.release(delta.Before, r)
@@ -239,9 +243,15 @@ func (d *dirty) changed(v state.View, changes []state.Change) {
 					touched[s.Id] = true
 				}
 			case *api.Node:
-				d.everything(v)
+				nodes, room = true, true
+				for _, t := range v.TasksOn(r.Id) {
+					d.services[t.ServiceId], touched[t.ServiceId] = true, true
+				}
 			}
 		}
+	}
+	if nodes {
+		d.anyNode(v, touched)
 	}
 	d.neighbours(v, touched)
 	if room {
@@ -256,44 +266,47 @@ func (d *dirty) changed(v state.View, changes []state.Change) {
 func (d *dirty) release(before any, r *api.Release) {
 	was, _ := before.(*api.Release)
 	all := was != nil && (was.Phase != r.Phase || was.Outcome != r.Outcome)
-	for _, s := range r.Steps {
+	for i, s := range r.Steps {
+		if !all && i < len(was.GetSteps()) && was.Steps[i] == s {
+			continue // as most
+		}
 		if all || state.Step(was, s.Service).GetState() != s.State {
 			d.services[spec.ServiceID(r.Stack, s.Service)] = true
 		}
 	}
 }
 
-// waiting marks the services of a stack whose rollouts may wait for a job.
-func (d *dirty) waiting(v state.View, stack string) {
-	for _, s := range v.ServicesOf(stack) {
-		if r := v.Rollout(s.RolloutId); r != nil && r.Outcome == "" {
-			d.services[s.Id] = true
-		}
+// waiting marks the services with rollouts, which may wait for a job or a node.
+func (d *dirty) waiting(v state.View) {
+	for _, r := range v.OpenRollouts() {
+		d.services[r.ServiceId] = true
 	}
 }
 
 // neighbours marks the services that depend on the changed ones or run near them, and, as services stop in reverse
 // order, those that the changed ones depend on.
 func (d *dirty) neighbours(v state.View, changed map[string]bool) {
-	seen := map[string]bool{}
 	for id := range changed {
-		for _, svc := range v.DependentsElsewhere(id) {
+		for _, svc := range v.Needing(id) {
 			d.services[svc.Id] = true
 		}
-		stack, _ := spec.SplitServiceID(id)
-		if seen[stack] {
-			continue
+		for _, on := range state.Needs(v.Service(id)) {
+			d.services[on] = true
 		}
-		seen[stack] = true
-		for _, svc := range v.ServicesOf(stack) {
-			for _, name := range spec.Needs(svc.Spec) {
-				on := spec.ServiceID(stack, name)
-				if changed[on] {
-					d.services[svc.Id] = true
-				}
-				if changed[svc.Id] {
-					d.services[on] = true
-				}
+	}
+}
+
+// anyNode marks the services that depend on nodes without their tasks: global ones, and those that are being judged,
+// for which it matters where ports are open and whether another host is left to try.
+func (d *dirty) anyNode(v state.View, touched map[string]bool) {
+	for _, svc := range v.GlobalServices() {
+		d.services[svc.Id], touched[svc.Id] = true, true
+	}
+	d.waiting(v)
+	for _, st := range v.Stacks() {
+		for _, step := range v.Underway(st.Name).GetSteps() {
+			if step.State == api.StepBegun {
+				d.services[spec.ServiceID(st.Name, step.Service)] = true
 			}
 		}
 	}

@@ -93,7 +93,7 @@ func (p *planner) releases(services []string) {
 		ask()
 	}
 	for _, st := range p.view.Stacks() { // a stack without services has a release, too
-		if stack = st.Name; len(p.view.ServicesOf(stack)) == 0 {
+		if stack = st.Name; !p.view.HasServices(stack) {
 			names = nil
 			ask()
 		}
@@ -111,8 +111,7 @@ type planner struct {
 	full  map[string]string  // see crowded; by version
 	// See volumesOf; by stack.
 	volumes map[string]map[string][]heldVolume
-	waits   map[string]string          // see inherit; by task
-	anchors map[string]map[string]bool // by stack: the services that others run near
+	waits   map[string]string // see inherit; by task
 }
 
 type planned struct {
@@ -160,7 +159,7 @@ func (p *planner) place() {
 		}
 	}
 	if len(requests) > 0 {
-		decisions := schedule.Place(p.view.Nodes(), p.view.Tasks(), schedule.Specs(p.view), requests)
+		decisions := schedule.Place(p.view, requests)
 		for i, d := range decisions {
 			if i >= urgent {
 				p.move(p.plans[owner[i]], moves[i-urgent], d)
@@ -278,18 +277,9 @@ func (p *planner) request(pl planned, t *api.Task) schedule.Request {
 
 // isAnchor reports whether a service of the same stack runs near svc.
 func (p *planner) isAnchor(svc *api.Service) bool {
-	all, known := p.anchors[svc.Stack]
-	if !known {
-		all = map[string]bool{}
-		for _, other := range p.view.ServicesOf(svc.Stack) {
-			all[other.Spec.GetPlacement().GetNear()] = true
-		}
-		if p.anchors == nil {
-			p.anchors = map[string]map[string]bool{}
-		}
-		p.anchors[svc.Stack] = all
-	}
-	return all[svc.Name]
+	return slices.ContainsFunc(p.view.Needing(svc.Id), func(other *api.Service) bool {
+		return other.Stack == svc.Stack && other.Spec.GetPlacement().GetNear() == svc.Name
+	})
 }
 
 // nodeNamed returns the id of the node that a global service's slot is named after, or "none".

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"orch/engine/api"
 	"orch/engine/ca"
 	"orch/engine/state"
@@ -15,13 +13,9 @@ import (
 )
 
 const (
-	heartbeat = time.Second
-	// downAfter is the time without a heartbeat after which a node is down, even if its session is open.
-	downAfter = 3 * time.Second
-
-	// perSession is about what a session takes to send a change, mostPause the longest pause between changes.
-	perSession = 20 * time.Microsecond
-	mostPause  = 50 * time.Millisecond
+	// perSession is about what a change costs a session, with the answer; mostPause the longest pause between changes.
+	perSession = 300 * time.Microsecond
+	mostPause  = time.Second
 )
 
 // Store is the part of the replicated state that sessions need.
@@ -178,47 +172,4 @@ func engineAt(n *api.Node) string {
 		return ""
 	}
 	return n.GetEngineAddress()
-}
-
-// supervise marks nodes down that have been silent for downAfter, and connected ones up. After a
-// change of leader, every node has that long to connect.
-func (d *Dispatcher) supervise(ctx context.Context) {
-	began := time.Now()
-	tick := time.NewTicker(heartbeat / 10)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		now := time.Now()
-		var all []silence
-		for _, n := range d.Store.View().Nodes() {
-			d.mu.Lock()
-			last, known := d.lastSeen[n.Id]
-			connected := d.sessions[n.Id] != nil
-			d.mu.Unlock()
-			if !known {
-				last = began
-			}
-			all = append(all, silence{n, n.Status != api.NodeUp || now.Sub(last) >= suspectAfter})
-			set := &api.SetNode{Id: n.Id}
-			switch heard := now.Sub(last) < downAfter; {
-			case n.Status == api.NodeUp && !heard:
-				set.Status, set.StatusReason = api.NodeDown, "no heartbeat for "+downAfter.String()
-			case n.Status != api.NodeUp && heard && connected:
-				set.Status = api.NodeUp // its session started while it was being marked down
-			default:
-				continue
-			}
-			_, err := d.Store.Propose(ctx, &api.Command{
-				Time: timestamppb.New(now), Kind: &api.Command_SetNode{SetNode: set},
-			})
-			if err != nil && ctx.Err() == nil {
-				d.Logger.Warn("cannot mark a node "+set.Status, "node", n.Name, "error", err)
-			}
-		}
-		d.setNodes(all)
-	}
 }

@@ -9,10 +9,6 @@ import (
 	"orch/engine/api"
 )
 
-// suspectAfter is the time without a heartbeat after which a node's endpoints are used last. It means
-// that one heartbeat is missing.
-const suspectAfter = heartbeat + heartbeat/2
-
 // nodes holds the nodes' addresses and which nodes are silent. version counts the changes; 0: not set yet.
 type nodes struct {
 	all     map[string]nodeRow

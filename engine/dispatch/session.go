@@ -21,6 +21,7 @@ import (
 // session is one agent's stream. Dispatcher.mu guards its fields.
 type session struct {
 	node   string
+	every  time.Duration        // of heartbeats; it never changes
 	news   wake.Signal          // there is something to send
 	queue  []*api.EngineMessage // log requests, queries and commands
 	stale  bool                 // the membership may have changed since it was sent
@@ -59,17 +60,18 @@ func (d *Dispatcher) Session(
 	defer d.finish(s)
 	observed, _, _ := net.SplitHostPort(stream.Peer().Addr)
 	err = stream.Send(&api.EngineMessage{Kind: &api.EngineMessage_Welcome{Welcome: &api.Welcome{
-		ClusterId: d.Store.View().Cluster().GetId(), Heartbeat: durationpb.New(heartbeat), Observed: observed,
+		ClusterId: d.Store.View().Cluster().GetId(), Heartbeat: durationpb.New(s.every), Observed: observed,
 	}}})
 	if err != nil {
 		return err
 	}
 	received := make(chan error, 1)
-	var heard wake.Signal
+	silence := time.NewTimer(downAfter * s.every)
+	defer silence.Stop()
 	go func() { // ends with the stream, which ends when Session returns
-		received <- d.receive(s, stream, &heard)
+		received <- d.receive(s, stream, silence)
 	}()
-	return d.send(ctx, s, stream, received, heard.C())
+	return d.send(ctx, s, stream, received, silence.C)
 }
 
 func (d *Dispatcher) begin(ctx context.Context, h *api.Hello) (*session, error) {
@@ -85,7 +87,7 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello) (*session, error) 
 	if err := d.reports.add(ctx, &api.ReportStatus{NodeId: h.NodeId, Statuses: h.Running}); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
-	s := &session{node: h.NodeId, closed: make(chan struct{}), stale: true, tasks: true}
+	s := &session{node: h.NodeId, every: d.heartbeat(), closed: make(chan struct{}), stale: true, tasks: true}
 	s.follows, s.unpacks = h.Follows, h.Unpacks
 	s.news.Set()
 	d.mu.Lock()
@@ -123,14 +125,14 @@ func (d *Dispatcher) finish(s *session) {
 }
 
 func (d *Dispatcher) receive(
-	s *session, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage], heard *wake.Signal,
+	s *session, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage], silence *time.Timer,
 ) error {
 	for {
 		m, err := stream.Receive()
 		if err != nil {
 			return err
 		}
-		heard.Set()
+		silence.Reset(downAfter * s.every)
 		d.mu.Lock()
 		d.lastSeen[s.node] = time.Now()
 		d.mu.Unlock()
@@ -151,15 +153,12 @@ func (d *Dispatcher) receive(
 	}
 }
 
-// send writes to the stream. It returns, and so ends the session, if the agent sends nothing for
-// downAfter.
+// send writes to the stream. It returns, and so ends the session, once the agent is silent.
 func (d *Dispatcher) send(
 	ctx context.Context, s *session, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage],
-	received <-chan error, heard <-chan struct{},
+	received <-chan error, silent <-chan time.Time,
 ) error {
-	silence := time.NewTimer(downAfter)
-	defer silence.Stop()
-	beat := time.NewTicker(heartbeat)
+	beat := time.NewTicker(s.every)
 	defer beat.Stop()
 	sent := sentTasks{}
 	var last *api.Membership
@@ -171,9 +170,7 @@ func (d *Dispatcher) send(
 			return err
 		case <-s.closed:
 			return connect.NewError(connect.CodeUnavailable, errors.New("the session was closed"))
-		case <-heard:
-			silence.Reset(downAfter)
-		case <-silence.C:
+		case <-silent:
 			return connect.NewError(connect.CodeDeadlineExceeded, errors.New("no heartbeat"))
 		case <-beat.C:
 			kind := &api.EngineMessage_Heartbeat{Heartbeat: &api.Heartbeat{}}

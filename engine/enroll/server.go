@@ -71,8 +71,8 @@ func Roots(t *api.Trust) [][]byte {
 // Engines returns the cluster's engines, sorted by name.
 func Engines(v state.View) []*api.Peer {
 	var all []*api.Peer
-	for _, n := range v.Nodes() {
-		if n.Role == string(ca.Engine) && n.EngineAddress != "" {
+	for _, n := range v.Engines() {
+		if n.EngineAddress != "" {
 			all = append(all, &api.Peer{NodeId: n.Id, Name: n.Name, Address: n.EngineAddress})
 		}
 	}

@@ -47,10 +47,7 @@ func (w *Warnings) Next(v state.View, now time.Time) (all []*api.Event) {
 
 func quorumAtRisk(v state.View) []*api.Event {
 	engines, down := 0, []string(nil)
-	for _, n := range v.Nodes() {
-		if n.Role != api.RoleEngine {
-			continue
-		}
+	for _, n := range v.Engines() {
 		if engines++; n.Status == api.NodeDown {
 			down = append(down, n.Name)
 		}

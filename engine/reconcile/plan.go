@@ -116,9 +116,9 @@ func (s *service) load() {
 // stopAll stops every task, after those of services that depend on this one, and reports whether
 // all have ended.
 func (s *service) stopAll(why string) bool {
-	for _, other := range s.view.ServicesOf(s.svc.Stack) {
+	for _, other := range s.view.Needing(s.svc.Id) {
 		if (other.Removed || s.view.Stack(s.svc.Stack).GetStopped()) && dependsOn(other, s.svc.Name) &&
-			hasLive(s.view, other.Id) {
+			other.Stack == s.svc.Stack && hasLive(s.view, other.Id) {
 			return false
 		}
 	}

@@ -73,8 +73,12 @@ type plan struct {
 // rolls it back.
 func (p *plan) forward(changed []string) {
 	next := &api.Release{Phase: api.PhaseForward, Spec: p.r.Spec}
+	due := make(map[string]bool, len(changed))
+	for _, name := range changed {
+		due[name] = true
+	}
 	for _, s := range p.r.Steps {
-		if s.State == api.StepBegun && (failing(s) || slices.Contains(changed, s.Service)) {
+		if s.State == api.StepBegun && (failing(s) || due[s.Service]) {
 			if state, why := p.judge(s); state != s.State || why != s.Reason {
 				s = p.put(s, state, why)
 				s.Tolerated = state == api.StepFailed && p.tolerated(s)
@@ -87,7 +91,7 @@ func (p *plan) forward(changed []string) {
 		p.skip(next)
 	}
 	for _, s := range state.Startable(next) {
-		i := slices.Index(next.Steps, s)
+		i := state.StepIndex(next, s.Service)
 		next.Steps[i] = p.put(s, api.StepBegun, "")
 	}
 	under, waiting := 0, 0
@@ -95,7 +99,7 @@ func (p *plan) forward(changed []string) {
 	for _, s := range next.Steps {
 		switch s.State {
 		case api.StepBegun:
-			if !blocked(next, s) {
+			if under == 0 && !blocked(next, s) { // one is enough to go on
 				under++
 			}
 		case "":
@@ -256,17 +260,23 @@ func (p *plan) back() {
 			next.Steps[i] = p.put(s, state, why)
 		}
 	}
-	open := false
+	open, needed := false, map[string]bool{} // by steps that are still to be restored
+	need := func(s *api.ReleaseStep) {
+		for _, on := range s.After {
+			needed[on] = needed[on] || s.State != api.StepRestored && s.State != ""
+		}
+	}
+	for _, s := range next.Steps {
+		need(s)
+	}
 	for i, s := range next.Steps {
 		if s.State == api.StepRestored {
 			continue
 		}
 		open = true
-		after := func(o *api.ReleaseStep) bool {
-			return o.State != api.StepRestored && o.State != "" && slices.Contains(o.After, s.Service)
-		}
-		if s.State != api.StepRestoring && !slices.ContainsFunc(next.Steps, after) {
+		if s.State != api.StepRestoring && !needed[s.Service] {
 			next.Steps[i] = p.put(s, api.StepRestoring, "")
+			need(next.Steps[i])
 		}
 	}
 	if !open {

@@ -35,8 +35,7 @@ func (p *placer) fitting(r Request, also *candidate) []*candidate {
 	filters := fixedFilters(r)
 	var fit []*candidate
 	for _, c := range p.nodes {
-		c.mine = p.perService[r.Service.Id][c.Id]
-		c.slots = p.perSlot[r.Service.Id][c.Id]
+		p.prepare(c, r)
 		c.around = nil
 		if c == also || explain(filters, c) == "" {
 			c.failing = c.Id == r.Avoid || p.fails(r, c)

@@ -9,14 +9,12 @@ import (
 )
 
 // Explain returns for each node why it can't run the task of a request, sorted by name. Nodes without a reason can.
-func Explain(
-	nodes []*api.Node, tasks []*api.Task, specOf func(*api.Task) *api.TaskSpec, r Request,
-) []*api.NodeFit {
-	p := newPlacer(nodes, tasks, specOf)
+func Explain(cluster Cluster, r Request) []*api.NodeFit {
+	p := newPlacer(cluster)
 	filters := filtersFor(r)
 	var all []*api.NodeFit
 	for _, c := range p.nodes {
-		c.mine = p.perService[r.Service.Id][c.Id]
+		p.prepare(c, r)
 		fit := &api.NodeFit{Node: c.Name}
 		if r.Pin != "" && c.Id != r.Pin {
 			fit.Reasons = append(fit.Reasons, p.pinnedElsewhere(r))

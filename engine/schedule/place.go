@@ -8,7 +8,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
-	"orch/engine/state"
 )
 
 // Request asks for a node for one task.
@@ -41,10 +40,13 @@ type Request struct {
 // no node has room for both tasks.
 type Decision struct{ Node, Reason string }
 
-// Place decides all requests in their order, each with regard to those before it. tasks are those
-// that take room now; specOf returns what a task runs (nil: unknown, takes no room).
-func Place(nodes []*api.Node, tasks []*api.Task, specOf func(*api.Task) *api.TaskSpec, requests []Request) []Decision {
-	p := newPlacer(nodes, tasks, specOf)
+// Place decides all requests in their order, each with regard to those before it. It only reads the tasks of their
+// services and, if they reserve anything, of the nodes that it considers.
+func Place(c Cluster, requests []Request) []Decision {
+	p := newPlacer(c)
+	for _, r := range requests {
+		p.countService(r.Service.Id)
+	}
 	p.vacate(requests)
 	out := make([]Decision, len(requests))
 	for from := 0; from < len(requests); {
@@ -77,91 +79,6 @@ func alike(a, b Request) bool {
 		a.Elsewhere == b.Elsewhere && a.Instead == nil && b.Instead == nil && slices.Equal(a.Volumes, b.Volumes)
 }
 
-// candidate is a node with its load.
-type candidate struct {
-	*api.Node
-	at           int   // in the placer's nodes
-	alone        bool  // the cluster's only node
-	cpus, memory int64 // reserved
-	gpus         int   // reserved
-	total        int   // tasks
-	ports        map[string][]occupant
-	// For the current group of requests:
-	mine    int    // tasks of the service
-	slots   int    // slots of the service whose newest task is here
-	failing bool   // the version fails here, or the request avoids the node
-	keep    bool   // the request would keep the node
-	near    int    // slots of the service under the same spread values
-	around  []*int // the counts that near is computed from
-}
-
-// occupant is a task that uses a port, on one address or (empty) on all.
-type occupant struct{ task, ip string }
-
-type placer struct {
-	nodes  []*candidate
-	byID   map[string]*candidate
-	tasks  []*api.Task
-	newest map[string]*api.Task // by slot
-	// perService counts live tasks of a service on each node, perSlot only the
-	// newest of each slot: the tasks that it replaces will stop soon and must not
-	// influence placement.
-	perService map[string]map[string]int
-	perSlot    map[string]map[string]int
-	failures   map[string]map[string]int
-	faults     map[string]map[string]int // tasks that a node's host kept from starting
-	paths      map[string][][]string     // see domains; by spread keys, then as nodes
-}
-
-func newPlacer(nodes []*api.Node, tasks []*api.Task, specOf func(*api.Task) *api.TaskSpec) *placer {
-	p := &placer{
-		byID: map[string]*candidate{}, tasks: tasks,
-		perService: map[string]map[string]int{}, perSlot: map[string]map[string]int{},
-		failures: map[string]map[string]int{}, faults: map[string]map[string]int{},
-	}
-	for _, n := range nodes {
-		c := &candidate{Node: n, alone: len(nodes) == 1}
-		p.nodes = append(p.nodes, c)
-		p.byID[n.Id] = c
-	}
-	slices.SortFunc(p.nodes, func(a, b *candidate) int { return cmp.Compare(a.Id, b.Id) })
-	p.newest = newestOf(tasks)
-	for i, c := range p.nodes {
-		c.at = i
-	}
-	for _, t := range tasks {
-		c := p.byID[t.NodeId]
-		if c == nil {
-			continue
-		}
-		if t.Status.GetHostFaultSince() != nil {
-			count(p.faults, t.ServiceId+"@"+t.Version, t.NodeId)
-		}
-		if !state.Live(t) {
-			if t.Status.State == api.TaskState_TASK_STATE_FAILED {
-				count(p.failures, t.ServiceId+"@"+t.Version, t.NodeId)
-			}
-			continue
-		}
-		p.take(c, t.ServiceId, t.Id, specOf(t))
-		if p.newest[t.SlotId] != t {
-			p.perSlot[t.ServiceId][t.NodeId]--
-		}
-	}
-	return p
-}
-
-// newestOf returns each slot's newest live task.
-func newestOf(tasks []*api.Task) map[string]*api.Task {
-	newest := map[string]*api.Task{}
-	for _, t := range tasks {
-		if n := newest[t.SlotId]; state.Live(t) && (n == nil || t.Attempt > n.Attempt) {
-			newest[t.SlotId] = t
-		}
-	}
-	return newest
-}
-
 // vacate removes the slots that requests are for from the counts.
 func (p *placer) vacate(requests []Request) {
 	for _, r := range requests {
@@ -170,30 +87,6 @@ func (p *placer) vacate(requests []Request) {
 			p.perSlot[old.ServiceId][old.NodeId]--
 			delete(p.newest, r.Task.SlotId)
 		}
-	}
-}
-
-func count(m map[string]map[string]int, key, node string) {
-	if m[key] == nil {
-		m[key] = map[string]int{}
-	}
-	m[key][node]++
-}
-
-func (p *placer) take(c *candidate, service, task string, s *api.TaskSpec) {
-	c.total++
-	count(p.perService, service, c.Id)
-	count(p.perSlot, service, c.Id)
-	cpus, memory := spec.Reserved(s)
-	c.cpus += cpus
-	c.memory += memory
-	gpus, _ := spec.GPUs(s)
-	c.gpus += gpus
-	for _, port := range s.GetHostPorts() {
-		if c.ports == nil {
-			c.ports = map[string][]occupant{}
-		}
-		c.ports[portKey(port)] = append(c.ports[portKey(port)], occupant{task, port.HostIp})
 	}
 }
 
@@ -212,16 +105,10 @@ func (p *placer) group(requests []Request, out []Decision) {
 	filters := filtersFor(first)
 	var fit []*candidate
 	refused := refusals{}
-	nodes := p.nodes
-	if first.Pin != "" {
-		nodes = nil
-		if c := p.byID[first.Pin]; c != nil {
-			nodes = []*candidate{c}
-		}
-	}
-	for _, c := range nodes {
-		c.mine = p.perService[first.Service.Id][c.Id]
-		c.slots = p.perSlot[first.Service.Id][c.Id]
+	// Nodes that fit and have no task of the service. Each takes at least one, and is better than any busier node.
+	unused := 0
+	for c := range p.candidates(first, func() bool { return unused >= len(requests) }) {
+		p.prepare(c, first)
 		why := explain(filters, c)
 		if why == "" && first.Elsewhere && p.faults[first.Service.Id+"@"+first.Task.Version][c.Id] > 0 {
 			why = "can't start it|can't start it"
@@ -233,7 +120,9 @@ func (p *placer) group(requests []Request, out []Decision) {
 		c.near = 0
 		c.failing = c.Id == first.Avoid || p.fails(first, c)
 		c.keep = c.Id == first.Keep
-		fit = append(fit, c)
+		if fit = append(fit, c); c.slots == 0 && !c.failing {
+			unused++
+		}
 	}
 	queue := &byScore{nodes: fit}
 	if spread := first.Service.Spec.GetPlacement().GetSpread(); len(spread) > 0 {
@@ -266,24 +155,10 @@ func (p *placer) group(requests []Request, out []Decision) {
 						"`orch node rm --abandon-volumes` lets it start on an empty one"
 				}
 				for why := range refused {
-					out[i].Reason = pinned(first, nodes[0], why)
+					out[i].Reason = pinned(first, p.byID[first.Pin], why)
 				}
 			}
 		}
-	}
-}
-
-// Specs returns a function that returns what a task runs, for Place.
-func Specs(v state.View) func(*api.Task) *api.TaskSpec {
-	known := map[[2]string]*api.TaskSpec{}
-	return func(t *api.Task) *api.TaskSpec {
-		id := [2]string{t.ServiceId, t.Version}
-		s, ok := known[id]
-		if !ok {
-			s = v.Version(t.ServiceId, t.Version).GetTask()
-			known[id] = s
-		}
-		return s
 	}
 }
 

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"container/heap"
 	"slices"
 	"strings"
 
@@ -20,9 +21,8 @@ import (
 // Moves are sorted by task id; From and To are names. The final node is chosen when a task is
 // actually moved.
 func Rebalance(v state.View, stack string) []*api.Move {
-	nodes := v.Nodes()
 	r := &rebalancer{
-		placer: newPlacer(nodes, v.Tasks(), Specs(v)),
+		placer: newPlacer(v),
 		moves:  map[string]*api.Move{},
 		at:     map[string]*candidate{},
 	}
@@ -164,6 +164,7 @@ func (r *rebalancer) move(m *movable, from, to *candidate) {
 // give undoes take.
 func (p *placer) give(c *candidate, t *api.Task, s *api.TaskSpec) {
 	c.total--
+	heap.Fix(&p.byLoad, c.rank)
 	p.perService[t.ServiceId][c.Id]--
 	p.perSlot[t.ServiceId][c.Id]--
 	cpus, memory := spec.Reserved(s)

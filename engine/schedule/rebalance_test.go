@@ -96,7 +96,7 @@ func (c cluster) scatter(t *rapid.T) {
 				Task: x, Service: svc, Spec: spec.Task, Pin: rapid.SampledFrom(c.nodes).Draw(t, "node").Id,
 			}
 			specOf := func(x *api.Task) *api.TaskSpec { return specs[x.ServiceId] }
-			if d := schedule.Place(c.nodes, placed, specOf, []schedule.Request{r}); d[0].Node != "" {
+			if d := placeOn(c.nodes, placed, specOf, []schedule.Request{r}); d[0].Node != "" {
 				x.NodeId = d[0].Node
 				c.at[x.Id] = d[0].Node
 				placed = append(placed, x)

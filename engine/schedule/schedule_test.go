@@ -78,7 +78,7 @@ func TestPlaceNeverOversubscribes(t *testing.T) {
 			all = append(all, requests(s, rapid.IntRange(0, 6).Draw(t, "tasks"))...)
 			// Older tasks, as the scheduler would have placed them.
 			specOf := func(x *api.Task) *api.TaskSpec { return specs[x.ServiceId] }
-			old := schedule.Place(nodes, tasks, specOf, requests(s, rapid.IntRange(0, 2).Draw(t, "older")))
+			old := placeOn(nodes, tasks, specOf, requests(s, rapid.IntRange(0, 2).Draw(t, "older")))
 			for j, d := range old {
 				if d.Node != "" {
 					tasks = append(tasks, &api.Task{
@@ -89,8 +89,8 @@ func TestPlaceNeverOversubscribes(t *testing.T) {
 			}
 		}
 		specOf := func(x *api.Task) *api.TaskSpec { return specs[x.ServiceId] }
-		got := schedule.Place(nodes, tasks, specOf, all)
-		if diff := cmp.Diff(got, schedule.Place(nodes, tasks, specOf, all)); diff != "" {
+		got := placeOn(nodes, tasks, specOf, all)
+		if diff := cmp.Diff(got, placeOn(nodes, tasks, specOf, all)); diff != "" {
 			t.Fatalf("not deterministic: %s", diff)
 		}
 		byID := map[string]*api.Node{}
@@ -148,7 +148,7 @@ func TestPlaceNeverOversubscribes(t *testing.T) {
 			if d.Node != "" {
 				continue
 			}
-			if again := schedule.Place(nodes, placed, specOf, all[i:i+1]); again[0].Node != "" {
+			if again := placeOn(nodes, placed, specOf, all[i:i+1]); again[0].Node != "" {
 				t.Fatalf("%s was refused (%s), and fits on %s", all[i].Task.Id, d.Reason, again[0].Node)
 			}
 		}
@@ -184,7 +184,7 @@ func TestRefusals(t *testing.T) {
 	} {
 		r := requests(s, 1)
 		r[0].Pin, r[0].PinWhy = c.pin, c.why
-		if got := schedule.Place(c.nodes, nil, nil, r)[0]; got.Reason != c.want {
+		if got := placeOn(c.nodes, nil, nil, r)[0]; got.Reason != c.want {
 			t.Errorf("got %q, want %q", got.Reason, c.want)
 		}
 	}
@@ -200,7 +200,7 @@ func TestOlderNodesKeepTheirChecks(t *testing.T) {
 		if unchecked {
 			s.Spec.Task.Health, want = &api.HealthCheck{Type: api.HealthNone}, "b"
 		}
-		if got := schedule.Place([]*api.Node{old, upgraded}, nil, nil, requests(s, 1))[0]; got.Node != want {
+		if got := placeOn([]*api.Node{old, upgraded}, nil, nil, requests(s, 1))[0]; got.Node != want {
 			t.Errorf("placed on %q (%s), want %q", got.Node, got.Reason, want)
 		}
 	}
@@ -216,7 +216,7 @@ func TestSpread(t *testing.T) {
 	s := service("app/web")
 	s.Spec.Placement.Spread = []string{"node.labels.zone", "node.labels.rack"}
 	var got []string
-	for _, d := range schedule.Place(nodes, nil, nil, requests(s, 8)) {
+	for _, d := range placeOn(nodes, nil, nil, requests(s, 8)) {
 		got = append(got, d.Node)
 	}
 	if want := "n0 n3 n2 n3 n1 n3 n2 n3"; strings.Join(got, " ") != want {
@@ -241,7 +241,7 @@ func BenchmarkPlace(b *testing.B) {
 				all = append(all, requests(s, 1000)...)
 			}
 			for b.Loop() {
-				schedule.Place(nodes, nil, nil, all)
+				placeOn(nodes, nil, nil, all)
 			}
 			b.ReportMetric(10000*float64(b.N)/b.Elapsed().Seconds(), "tasks/s")
 		})
@@ -256,20 +256,20 @@ func TestNetworksNeedADataPlane(t *testing.T) {
 	nobody := func(*api.Task) *api.TaskSpec { return nil }
 	attached := requests(s, 1)
 	attached[0].Networked = true
-	if got := schedule.Place([]*api.Node{deaf, other}, nil, nobody, attached)[0]; got.Node != "b" {
+	if got := placeOn([]*api.Node{deaf, other}, nil, nobody, attached)[0]; got.Node != "b" {
 		t.Errorf("beside another: %v", got)
 	}
-	if got := schedule.Place([]*api.Node{deaf}, nil, nobody, attached)[0]; got.Node != "a" {
+	if got := placeOn([]*api.Node{deaf}, nil, nobody, attached)[0]; got.Node != "a" {
 		t.Errorf("alone: %v", got)
 	}
-	got := schedule.Place([]*api.Node{deaf, other}, nil, nobody, requests(s, 2))
+	got := placeOn([]*api.Node{deaf, other}, nil, nobody, requests(s, 2))
 	if got[0].Node != "a" && got[1].Node != "a" {
 		t.Errorf("without networks: %v", got)
 	}
 	other.Availability = "drain"
 	want := "no node fits: 1 node is drained, 1 node isn't reached by networks across hosts " +
 		"(orch doesn't run as root there)"
-	if got := schedule.Place([]*api.Node{deaf, other}, nil, nobody, attached)[0]; got.Reason != want {
+	if got := placeOn([]*api.Node{deaf, other}, nil, nobody, attached)[0]; got.Reason != want {
 		t.Errorf("nowhere: %q", got.Reason)
 	}
 }

@@ -1,7 +1,6 @@
 package simulate
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,16 +17,9 @@ import (
 )
 
 // From returns a world that is a copy of a cluster.
-func From(v state.View, now time.Time) (*World, error) {
-	var snapshot bytes.Buffer
-	if err := v.WriteSnapshot(&snapshot); err != nil {
-		return nil, err
-	}
+func From(v state.View, now time.Time) *World {
 	w := empty(now)
-	w.index = v.Index()
-	if err := w.State.Restore(&snapshot); err != nil {
-		return nil, err
-	}
+	w.State, w.index = v.Fork(), v.Index()
 	for _, n := range v.Nodes() {
 		a := &agent{node: n.Id, down: n.Status == api.NodeDown, local: map[string]*api.TaskStatus{}}
 		for _, t := range v.TasksOn(n.Id) {
@@ -37,7 +29,7 @@ func From(v state.View, now time.Time) (*World, error) {
 		}
 		w.agents[n.Id], w.roused[n.Id] = a, true
 	}
-	return w, nil
+	return w
 }
 
 // Good is a Prober whose probes always succeed.
@@ -61,10 +53,7 @@ const (
 func Ahead(
 	ctx context.Context, v state.View, p *api.PutRelease, s rollout.Strategy, now time.Time,
 ) (rollouts []*api.PlannedRollout, tasks []*api.PlannedTask, err error) {
-	w, err := From(v, now)
-	if err != nil {
-		return nil, nil, err
-	}
+	w := From(v, now)
 	w.Strategy, w.Prober, w.JobsEnd, w.Quick = s, Good{}, true, true
 	stack := p.Release.Stack
 	w.Choose = func(v state.View, _ time.Time) (ids []string) {

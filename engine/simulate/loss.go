@@ -18,10 +18,7 @@ const lossWithin = 10 * time.Minute
 func Loss(
 	ctx context.Context, v state.View, node string, s rollout.Strategy, now time.Time,
 ) (tasks []*api.PlannedTask, takes time.Duration, err error) {
-	w, err := From(v, now)
-	if err != nil {
-		return nil, 0, err
-	}
+	w := From(v, now)
 	w.Strategy, w.Prober, w.JobsEnd, w.Quick = s, Good{}, true, true
 	made := map[string]*api.PlannedTask{}
 	w.Committed = func(v state.View, deltas []state.Delta) error {

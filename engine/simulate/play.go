@@ -185,10 +185,7 @@ func (w *World) why(rel *api.Release) string {
 
 // Run plays the release on a copy of a steady world, until it has ended or waits for an operator.
 func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
-	w, err := From(steady.State.View(), steady.Now)
-	if err != nil {
-		return nil, err
-	}
+	w := From(steady.State.View(), steady.Now)
 	again := *p
 	p = &again
 	p.meters = map[string]*meter{}

@@ -47,16 +47,8 @@ func (v View) freePlace(n *api.Network) uint32 {
 
 // addressTaken reports whether a live task or a service has an address of a network.
 func (v View) addressTaken(network, address string) bool {
-	for _, table := range []string{taskTable, serviceTable} {
-		row, err := v.txn.First(table, byAddress, addressKey(network, address))
-		if err != nil {
-			panic(err)
-		}
-		if row != nil {
-			return true
-		}
-	}
-	return false
+	key := addressKey(network, address)
+	return exists(v.db.Find(tasksByAddress, key)) || exists(v.db.Find(servicesByAddress, key))
 }
 
 func addressKey(network, address string) string { return network + " " + address }

@@ -5,28 +5,21 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/rows"
 )
 
 // writer is the transaction of one log entry.
 type writer struct {
 	View
+	txn     *rows.Txn
 	now     *timestamppb.Timestamp
 	set     uint32 // the entry's command set
 	release uint64
 	full    map[string]string // why a version can't be attached, see attach
 }
 
-func (w *writer) put(table string, row any) {
-	if err := w.txn.Insert(table, row); err != nil {
-		panic(err) // a row without an id: callers check ids first
-	}
-}
-
-func (w *writer) delete(table string, row any) {
-	if err := w.txn.Delete(table, row); err != nil {
-		panic(err)
-	}
-}
+func (w *writer) put(table *rows.Table, row any)    { w.txn.Put(table, row) }
+func (w *writer) delete(table *rows.Table, row any) { w.txn.Delete(table, row) }
 
 func (w *writer) command(c *api.Command) error {
 	switch k := c.Kind.(type) {

@@ -36,11 +36,7 @@ func (v View) Audit(from uint64, most int) (all []*api.AuditEntry) {
 
 // lastAudited returns the number of the newest audit entry, or 0.
 func (v View) lastAudited() uint64 {
-	row, err := v.txn.Last(auditTable, idIndex)
-	if err != nil {
-		panic(err) // a table or index that the schema lacks
-	}
-	e, _ := row.(*api.AuditEntry)
+	e, _ := v.db.Last(auditTable).(*api.AuditEntry)
 	return e.GetNumber()
 }
 

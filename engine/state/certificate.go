@@ -33,7 +33,7 @@ func (v View) Issuer(id string) *api.Issuer { return get[*api.Issuer](v, issuerT
 
 // Issuers returns the CAs for host names that were used so far.
 func (v View) Issuers() []*api.Issuer {
-	return list[*api.Issuer](v, issuerTable, idIndex+"_prefix", "")
+	return list[*api.Issuer](v, issuerTable, "")
 }
 
 // Certificate returns the certificate of a host name, or nil.
@@ -43,7 +43,7 @@ func (v View) Certificate(name string) *api.Certificate {
 
 // Certificates returns the certificates of all host names.
 func (v View) Certificates() []*api.Certificate {
-	return list[*api.Certificate](v, certTable, idIndex+"_prefix", "")
+	return list[*api.Certificate](v, certTable, "")
 }
 
 // The names under which keys of certificates are sealed. Those of secrets have a slash.

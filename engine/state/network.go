@@ -32,7 +32,7 @@ const (
 
 // Networks returns the networks of all stacks.
 func (v View) Networks() []*api.Network {
-	return list[*api.Network](v, networkTable, idIndex+"_prefix", "")
+	return list[*api.Network](v, networkTable, "")
 }
 
 // Network returns a network by its id, see NetworkID, or nil.
@@ -40,7 +40,7 @@ func (v View) Network(id string) *api.Network { return get[*api.Network](v, netw
 
 // NetworksOf returns the networks of a stack.
 func (v View) NetworksOf(stack string) []*api.Network {
-	return list[*api.Network](v, networkTable, idIndex+"_prefix", NetworkID(stack, ""))
+	return list[*api.Network](v, networkTable, NetworkID(stack, ""))
 }
 
 // NetworkID returns the id of a network: "tick/default". A network of another stack is referred to by
@@ -226,14 +226,10 @@ func (w *writer) forgetNetworks(r *api.Release) {
 
 // meshAddress returns a free address for a node in the mesh, or "" if none is left.
 func (w *writer) meshAddress(node string) string {
-	taken := map[string]bool{}
-	for _, n := range w.Nodes() {
-		taken[n.MeshAddress] = true
-	}
 	const places = 1<<16 - 2
 	start := w.hashOf("mesh "+node) % places
 	for i := range uint64(places) {
-		if a := at(meshPool, 1+int((start+i)%places)).String(); !taken[a] {
+		if a := at(meshPool, 1+int((start+i)%places)).String(); w.db.Count(nodesByMeshAddress, a) == 0 {
 			return a
 		}
 	}

@@ -93,7 +93,7 @@ func (v View) secretValue(stack, name, digest string) *api.SecretValue {
 
 // SecretValues returns the kept values of a secret; one is current.
 func (v View) SecretValues(stack, name string) []*api.SecretValue {
-	return list[*api.SecretValue](v, secretTable, idIndex+"_prefix", SecretID(stack, name)+"@")
+	return list[*api.SecretValue](v, secretTable, SecretID(stack, name)+"@")
 }
 
 // CurrentSecret returns the value that new tasks get, or nil if the secret has none.
@@ -217,5 +217,5 @@ func (v View) SecretUsers() map[string][]string {
 
 // secretsOf returns the values of all of a stack's own secrets.
 func (v View) secretsOf(stack string) []*api.SecretValue {
-	return list[*api.SecretValue](v, secretTable, idIndex+"_prefix", SecretID(stack, ""))
+	return list[*api.SecretValue](v, secretTable, SecretID(stack, ""))
 }

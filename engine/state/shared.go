@@ -107,21 +107,6 @@ func (w *writer) share(stack string, declared []*api.NetworkSpec) {
 	}
 }
 
-// DependentsElsewhere returns the services of other stacks that wait for a service.
-func (v View) DependentsElsewhere(service string) []*api.Service {
-	return list[*api.Service](v, serviceTable, byDependency, service)
-}
-
-// dependenciesElsewhere returns the ids of the services of other stacks that a service waits for.
-func dependenciesElsewhere(row any) (ids []string) {
-	for _, d := range row.(*api.Service).Spec.GetDependsOn() {
-		if spec.Elsewhere(d.Service) && !slices.Contains(ids, d.Service) {
-			ids = append(ids, d.Service)
-		}
-	}
-	return ids
-}
-
 // localName returns the name by which a stack's services refer to a network.
 func localName(stack string, n *api.Network) string {
 	if n.Stack == stack {

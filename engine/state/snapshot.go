@@ -9,11 +9,11 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/hashicorp/go-memdb"
 	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/rows"
 )
 
 // A snapshot consists of eight bytes of magic, a length-delimited SnapshotHeader, length-delimited
@@ -39,16 +39,12 @@ func (v View) WriteSnapshot(to io.Writer) error {
 	if _, err := marshal.MarshalTo(out, &api.SnapshotHeader{Format: snapshotFormat, Index: v.index}); err != nil {
 		return err
 	}
-	for _, t := range []string{
+	for _, t := range []*rows.Table{
 		clusterTable, nodeTable, stackTable, releaseTable, serviceTable, versionTable, slotTable, taskTable,
 		rolloutTable, secretTable, bundleTable, tokenTable, operatorTable, networkTable, settingsTable, issuerTable,
 		certTable, ticketTable, webhookTable, auditTable,
 	} {
-		rows, err := v.txn.Get(t, idIndex+"_prefix", "")
-		if err != nil {
-			return err
-		}
-		for row := rows.Next(); row != nil; row = rows.Next() {
+		for row := range v.db.Prefix(t, "") {
 			if _, err := marshal.MarshalTo(out, record(row)); err != nil {
 				return err
 			}
@@ -80,9 +76,7 @@ func (s *State) Restore(from io.Reader) error {
 	if header.Format != snapshotFormat {
 		return fmt.Errorf("the snapshot has format %d; this engine reads %d", header.Format, snapshotFormat)
 	}
-	db := empty()
-	txn := db.Txn(true)
-	defer txn.Abort()
+	txn := schema.Empty().Begin()
 	for {
 		rec := &api.Record{}
 		if err := in.message(&buf, rec); err != nil {
@@ -91,16 +85,18 @@ func (s *State) Restore(from io.Reader) error {
 		if rec.Row == nil {
 			break
 		}
-		if err := insert(txn, rec); err != nil {
-			return fmt.Errorf("the snapshot is corrupt: %w", err)
+		table, row := rowOf(rec)
+		if table.ID(row) == "" {
+			return errors.New("the snapshot is corrupt: a row has no id")
 		}
+		txn.Load(table, row)
 	}
 	want := sum.Sum(nil)
 	got := make([]byte, 4)
 	if _, err := io.ReadFull(in.r, got); err != nil || string(got) != string(want) {
 		return errors.New("the snapshot is corrupt: its checksum doesn't match")
 	}
-	txn.Commit()
+	db, _ := txn.Commit()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.db, s.index = db, header.Index
@@ -199,48 +195,48 @@ func record(row any) *api.Record {
 	panic(fmt.Sprintf("no record for %T", row))
 }
 
-func insert(txn *memdb.Txn, rec *api.Record) error {
+func rowOf(rec *api.Record) (*rows.Table, any) {
 	switch r := rec.Row.(type) {
 	case *api.Record_Cluster:
-		return txn.Insert(clusterTable, r.Cluster)
+		return clusterTable, r.Cluster
 	case *api.Record_Node:
-		return txn.Insert(nodeTable, r.Node)
+		return nodeTable, r.Node
 	case *api.Record_Stack:
-		return txn.Insert(stackTable, r.Stack)
+		return stackTable, r.Stack
 	case *api.Record_Release:
-		return txn.Insert(releaseTable, r.Release)
+		return releaseTable, r.Release
 	case *api.Record_Service:
-		return txn.Insert(serviceTable, r.Service)
+		return serviceTable, r.Service
 	case *api.Record_Version:
-		return txn.Insert(versionTable, r.Version)
+		return versionTable, r.Version
 	case *api.Record_Slot:
-		return txn.Insert(slotTable, r.Slot)
+		return slotTable, r.Slot
 	case *api.Record_Task:
-		return txn.Insert(taskTable, r.Task)
+		return taskTable, r.Task
 	case *api.Record_Rollout:
-		return txn.Insert(rolloutTable, r.Rollout)
+		return rolloutTable, r.Rollout
 	case *api.Record_Secret:
-		return txn.Insert(secretTable, r.Secret)
+		return secretTable, r.Secret
 	case *api.Record_Bundle:
-		return txn.Insert(bundleTable, r.Bundle)
+		return bundleTable, r.Bundle
 	case *api.Record_Token:
-		return txn.Insert(tokenTable, r.Token)
+		return tokenTable, r.Token
 	case *api.Record_Operator:
-		return txn.Insert(operatorTable, r.Operator)
+		return operatorTable, r.Operator
 	case *api.Record_Network:
-		return txn.Insert(networkTable, r.Network)
+		return networkTable, r.Network
 	case *api.Record_RouteSettings:
-		return txn.Insert(settingsTable, r.RouteSettings)
+		return settingsTable, r.RouteSettings
 	case *api.Record_Issuer:
-		return txn.Insert(issuerTable, r.Issuer)
+		return issuerTable, r.Issuer
 	case *api.Record_Certificate:
-		return txn.Insert(certTable, r.Certificate)
+		return certTable, r.Certificate
 	case *api.Record_Audit:
-		return txn.Insert(auditTable, r.Audit)
+		return auditTable, r.Audit
 	case *api.Record_Webhook:
-		return txn.Insert(webhookTable, r.Webhook)
+		return webhookTable, r.Webhook
 	case *api.Record_TicketKeys:
-		return txn.Insert(ticketTable, r.TicketKeys)
+		return ticketTable, r.TicketKeys
 	}
-	return fmt.Errorf("unknown record %T", rec.Row)
+	panic(fmt.Sprintf("no table for %T", rec.Row))
 }

@@ -5,40 +5,33 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-memdb"
-
 	"orch/engine/api"
+	"orch/engine/rows"
 )
 
 // State is the replicated state. Its zero value can't be used, see New.
 type State struct {
 	mu    sync.RWMutex
-	db    *memdb.MemDB // replaced by Restore
+	db    *rows.DB
 	index uint64
 }
 
 // New returns an empty state.
-func New() *State { return &State{db: empty()} }
+func New() *State { return &State{db: schema.Empty()} }
 
-func empty() *memdb.MemDB {
-	db, err := memdb.NewMemDB(schema())
-	if err != nil {
-		panic(err)
-	}
-	// Nobody uses memdb's watches, see Delta. A snapshot has none, which spares each commit a walk of what has changed.
-	return db.Snapshot()
-}
+// Fork returns a state that starts as the view and changes independently. It copies nothing.
+func (v View) Fork() *State { return &State{db: v.db, index: v.index} }
 
 // View returns the current state.
 func (s *State) View() View {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return View{s.db.Txn(false), s.index}
+	return View{s.db, s.index}
 }
 
 // Delta is one row that an entry changed: Before is nil for a new row, After for a deleted one.
 // Both are messages of engine/api of the same type.
-type Delta struct{ Before, After any }
+type Delta = rows.Change
 
 // Change is what one log entry changed.
 type Change struct {
@@ -61,24 +54,17 @@ func (s *State) Apply(index uint64, c *api.Command) Result {
 		return s.refuse(index, fmt.Errorf("entry %d is of command set %d; this engine knows %d: upgrade it",
 			index, c.GetVersion(), CommandSet))
 	}
-	txn := s.db.Txn(true)
-	txn.TrackChanges()
-	w := &writer{View: View{txn, index}, now: c.Time, set: c.Version}
+	txn := s.db.Begin()
+	w := &writer{View: View{txn.DB, index}, txn: txn, now: c.Time, set: c.Version}
 	if err := w.command(c); err != nil {
-		txn.Abort()
 		return s.refuse(index, err)
 	}
 	w.audit(c.Audit)
-	changes := txn.Changes()
+	db, deltas := txn.Commit()
 	s.mu.Lock()
-	txn.Commit()
-	s.index = index
+	s.db, s.index = db, index
 	s.mu.Unlock()
-	result := Result{Release: w.release, Deltas: make([]Delta, len(changes))}
-	for i, c := range changes {
-		result.Deltas[i] = Delta{c.Before, c.After}
-	}
-	return result
+	return Result{Release: w.release, Deltas: deltas}
 }
 
 func (s *State) refuse(index uint64, err error) Result {

@@ -2,6 +2,8 @@ package state
 
 import (
 	"slices"
+	"sort"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -52,11 +54,14 @@ func Startable(r *api.Release) []*api.ReleaseStep {
 	if r.Phase != api.PhaseForward || r.Outcome != "" {
 		return nil
 	}
-	done, under, waiting, failed := map[string]bool{}, 0, 0, false
+	under, waiting, failed := 0, 0, false
+	open := func(service string) bool {
+		s := Step(r, service)
+		return s.GetState() != api.StepDone && !s.GetTolerated()
+	}
 	for _, s := range r.Steps {
 		switch {
 		case s.State == api.StepDone || s.Tolerated:
-			done[s.Service] = true
 		case s.State == api.StepBegun:
 			under++
 		case s.State == api.StepFailed:
@@ -78,7 +83,7 @@ func Startable(r *api.Release) []*api.ReleaseStep {
 				all = append(all, s)
 			}
 		case r.Spec.MaxParallel > 0 && under+len(all) >= int(r.Spec.MaxParallel):
-		case !slices.ContainsFunc(s.After, func(on string) bool { return !done[on] }):
+		case !slices.ContainsFunc(s.After, open):
 			all = append(all, s)
 		}
 	}
@@ -87,12 +92,28 @@ func Startable(r *api.Release) []*api.ReleaseStep {
 
 // Step returns the step of a service in a release, or nil if it has none.
 func Step(r *api.Release, service string) *api.ReleaseStep {
-	for _, s := range r.GetSteps() {
-		if s.Service == service {
-			return s
-		}
+	if i := StepIndex(r, service); i >= 0 {
+		return r.Steps[i]
 	}
 	return nil
+}
+
+// StepIndex returns the position of a service's step in a release, or -1. Steps are sorted by name, as the services of
+// a spec are; those that remove a service follow, sorted again.
+func StepIndex(r *api.Release, service string) int {
+	all := r.GetSteps()
+	if len(all) <= 16 {
+		return slices.IndexFunc(all, func(s *api.ReleaseStep) bool { return s.Service == service })
+	}
+	byName := func(s *api.ReleaseStep, name string) int { return strings.Compare(s.Service, name) }
+	removals := sort.Search(len(all), func(i int) bool { return all[i].Action == api.ActionRemove })
+	if i, ok := slices.BinarySearchFunc(all[:removals], service, byName); ok {
+		return i
+	}
+	if i, ok := slices.BinarySearchFunc(all[removals:], service, byName); ok {
+		return removals + i
+	}
+	return -1
 }
 
 // Underway returns the release of a stack that is in progress, or nil.
@@ -127,7 +148,7 @@ func (w *writer) changeRelease(c *api.ReleaseChange) {
 	}
 	r := shallowRelease(old)
 	for _, s := range c.Steps {
-		i := slices.IndexFunc(r.Steps, func(o *api.ReleaseStep) bool { return o.Service == s.Service })
+		i := StepIndex(r, s.Service)
 		if i < 0 {
 			continue
 		}

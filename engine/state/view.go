@@ -1,20 +1,26 @@
 package state
 
 import (
-	"github.com/hashicorp/go-memdb"
+	"iter"
+	"sync/atomic"
 
 	"orch/engine/api"
+	"orch/engine/rows"
+	"orch/engine/spec"
 )
 
 // View is the state at one moment. Lists are in the order of their ids. The zero index is the state
 // before the first entry.
 type View struct {
-	txn   *memdb.Txn
+	db    *rows.DB
 	index uint64
 }
 
 // Index returns the index of the newest log entry that the view includes.
 func (v View) Index() uint64 { return v.index }
+
+// Metered returns a view that adds the rows that are read from it to a counter.
+func (v View) Metered(reads *atomic.Int64) View { return View{v.db.Metered(reads), v.index} }
 
 // Cluster returns the cluster, or nil before it was created.
 func (v View) Cluster() *api.Cluster { return get[*api.Cluster](v, clusterTable, "cluster") }
@@ -24,7 +30,7 @@ func (v View) Node(id string) *api.Node { return get[*api.Node](v, nodeTable, id
 
 // NodeNamed returns a node by its name, or nil.
 func (v View) NodeNamed(name string) *api.Node {
-	if all := list[*api.Node](v, nodeTable, byName, name); len(all) > 0 {
+	if all := find[*api.Node](v, nodesByName, name); len(all) > 0 {
 		return all[0]
 	}
 	return nil
@@ -44,13 +50,19 @@ func (v View) NodeFinder() func(id string) *api.Node {
 }
 
 // Nodes returns all nodes.
-func (v View) Nodes() []*api.Node { return list[*api.Node](v, nodeTable, idIndex+"_prefix", "") }
+func (v View) Nodes() []*api.Node { return list[*api.Node](v, nodeTable, "") }
+
+// Engines returns the nodes that have the role engine.
+func (v View) Engines() []*api.Node { return find[*api.Node](v, nodesByRole, api.RoleEngine) }
+
+// Size returns the number of nodes, and that of tasks.
+func (v View) Size() (nodes, tasks int) { return v.db.Len(nodeTable), v.db.Len(taskTable) }
 
 // Stack returns a stack by its name, or nil.
 func (v View) Stack(name string) *api.Stack { return get[*api.Stack](v, stackTable, name) }
 
 // Stacks returns all stacks.
-func (v View) Stacks() []*api.Stack { return list[*api.Stack](v, stackTable, idIndex+"_prefix", "") }
+func (v View) Stacks() []*api.Stack { return list[*api.Stack](v, stackTable, "") }
 
 // Release returns a release of a stack by its number, or nil.
 func (v View) Release(stack string, number uint64) *api.Release {
@@ -59,7 +71,7 @@ func (v View) Release(stack string, number uint64) *api.Release {
 
 // Releases returns a stack's kept releases, oldest first.
 func (v View) Releases(stack string) []*api.Release {
-	return list[*api.Release](v, releaseTable, idIndex+"_prefix", stack+":")
+	return list[*api.Release](v, releaseTable, stack+":")
 }
 
 // Service returns a service by its id, or nil.
@@ -67,12 +79,33 @@ func (v View) Service(id string) *api.Service { return get[*api.Service](v, serv
 
 // Services returns the services of all stacks.
 func (v View) Services() []*api.Service {
-	return list[*api.Service](v, serviceTable, idIndex+"_prefix", "")
+	return list[*api.Service](v, serviceTable, "")
 }
 
 // ServicesOf returns the services of a stack.
 func (v View) ServicesOf(stack string) []*api.Service {
-	return list[*api.Service](v, serviceTable, byStackName, stack)
+	return list[*api.Service](v, serviceTable, stack+"/")
+}
+
+// HasServices reports whether a stack has any service.
+func (v View) HasServices(stack string) bool { return exists(v.db.Prefix(serviceTable, stack+"/")) }
+
+// GlobalServices returns the services that want a task on each node.
+func (v View) GlobalServices() []*api.Service {
+	return find[*api.Service](v, servicesByMode, api.ModeGlobal)
+}
+
+// Needs returns the ids of the services that one depends on or runs near, in any stack.
+func Needs(svc *api.Service) (ids []string) {
+	for _, name := range spec.Needs(svc.GetSpec()) {
+		ids = append(ids, spec.ServiceID(svc.Stack, name))
+	}
+	return ids
+}
+
+// Needing returns the services that have one among their Needs.
+func (v View) Needing(service string) []*api.Service {
+	return find[*api.Service](v, servicesByNeed, service)
 }
 
 // Version returns a version of a service by its hash, or nil.
@@ -81,7 +114,7 @@ func (v View) Version(service, hash string) *api.Version {
 }
 
 func (v View) versionsOf(service string) []*api.Version {
-	return list[*api.Version](v, versionTable, idIndex+"_prefix", service+"@")
+	return list[*api.Version](v, versionTable, service+"@")
 }
 
 // Slot returns a slot by its id, or nil.
@@ -89,31 +122,37 @@ func (v View) Slot(id string) *api.Slot { return get[*api.Slot](v, slotTable, id
 
 // SlotsOf returns the slots of a service, also those that are no longer wanted.
 func (v View) SlotsOf(service string) []*api.Slot {
-	return list[*api.Slot](v, slotTable, byServiceName, service)
+	return list[*api.Slot](v, slotTable, SlotID(service, ""))
 }
 
 // Task returns a task by its id, or nil.
 func (v View) Task(id string) *api.Task { return get[*api.Task](v, taskTable, id) }
 
 // Tasks returns all tasks, also those that have ended.
-func (v View) Tasks() []*api.Task { return list[*api.Task](v, taskTable, idIndex+"_prefix", "") }
+func (v View) Tasks() []*api.Task { return list[*api.Task](v, taskTable, "") }
 
 // TasksOf returns the tasks of a service.
 func (v View) TasksOf(service string) []*api.Task {
-	return list[*api.Task](v, taskTable, byServiceName, service)
+	return list[*api.Task](v, taskTable, SlotID(service, ""))
 }
 
 // TasksOn returns the tasks of a node.
 func (v View) TasksOn(node string) []*api.Task {
-	return list[*api.Task](v, taskTable, byNodeName, node)
+	return find[*api.Task](v, tasksByNode, node)
 }
+
+// LiveOn returns the number of a node's tasks that haven't ended.
+func (v View) LiveOn(node string) int { return v.db.Count(liveTasksByNode, node) }
+
+// OpenRollouts returns the rollouts that are in progress.
+func (v View) OpenRollouts() []*api.Rollout { return find[*api.Rollout](v, rolloutsByOutcome, "") }
 
 // Rollout returns a rollout by its id, or nil.
 func (v View) Rollout(id string) *api.Rollout { return get[*api.Rollout](v, rolloutTable, id) }
 
 // RolloutsOf returns the kept rollouts of a service.
 func (v View) RolloutsOf(service string) []*api.Rollout {
-	return list[*api.Rollout](v, rolloutTable, byServiceName, service)
+	return list[*api.Rollout](v, rolloutTable, service+"~")
 }
 
 // Secret returns a secret's value by its id, or nil.
@@ -121,14 +160,14 @@ func (v View) Secret(id string) *api.SecretValue { return get[*api.SecretValue](
 
 // Secrets returns the values of all secrets.
 func (v View) Secrets() []*api.SecretValue {
-	return list[*api.SecretValue](v, secretTable, idIndex+"_prefix", "")
+	return list[*api.SecretValue](v, secretTable, "")
 }
 
 // Bundle returns a bundle by its hash, or nil.
 func (v View) Bundle(hash string) *api.Bundle { return get[*api.Bundle](v, bundleTable, hash) }
 
 func (v View) bundles() []*api.Bundle {
-	return list[*api.Bundle](v, bundleTable, idIndex+"_prefix", "")
+	return list[*api.Bundle](v, bundleTable, "")
 }
 
 // Token returns a join token by its id, or nil.
@@ -136,7 +175,7 @@ func (v View) Token(id string) *api.JoinToken { return get[*api.JoinToken](v, to
 
 // Tokens returns all join tokens.
 func (v View) Tokens() []*api.JoinToken {
-	return list[*api.JoinToken](v, tokenTable, idIndex+"_prefix", "")
+	return list[*api.JoinToken](v, tokenTable, "")
 }
 
 // Operator returns an operator by name, or nil.
@@ -144,29 +183,30 @@ func (v View) Operator(name string) *api.Operator { return get[*api.Operator](v,
 
 // Operators returns all operators.
 func (v View) Operators() []*api.Operator {
-	return list[*api.Operator](v, operatorTable, idIndex+"_prefix", "")
+	return list[*api.Operator](v, operatorTable, "")
 }
 
-func get[T any](v View, table, id string) T {
-	var none T
-	row, err := v.txn.First(table, idIndex, id)
-	if err != nil {
-		panic(err) // a table or index that the schema lacks
-	}
-	if row == nil {
-		return none
-	}
-	return row.(T)
+func get[T any](v View, table *rows.Table, id string) T {
+	row, _ := v.db.Get(table, id).(T)
+	return row
 }
 
-func list[T any](v View, table, index, key string) []T {
-	rows, err := v.txn.Get(table, index, key)
-	if err != nil {
-		panic(err)
-	}
-	var all []T
-	for row := rows.Next(); row != nil; row = rows.Next() {
+func list[T any](v View, table *rows.Table, prefix string) []T {
+	return collect[T](v.db.Prefix(table, prefix))
+}
+
+func find[T any](v View, index *rows.Index, key string) []T { return collect[T](v.db.Find(index, key)) }
+
+func collect[T any](found iter.Seq[any]) (all []T) {
+	for row := range found {
 		all = append(all, row.(T))
 	}
 	return all
+}
+
+func exists(found iter.Seq[any]) bool {
+	for range found {
+		return true
+	}
+	return false
 }

@@ -10,7 +10,7 @@ import (
 
 // Webhooks returns all webhooks, sorted by name.
 func (v View) Webhooks() []*api.Webhook {
-	return list[*api.Webhook](v, webhookTable, idIndex+"_prefix", "")
+	return list[*api.Webhook](v, webhookTable, "")
 }
 
 // Webhook returns a webhook by its name, or nil.

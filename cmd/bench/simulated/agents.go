@@ -19,13 +19,17 @@ import (
 )
 
 // Agents admits n nodes to a cluster, and runs their agents until ctx ends. The engine at the address leads.
+// They all connect at once, as after a change of the leader.
 func Agents(
 	ctx context.Context, client apiconnect.ClusterServiceClient, engine string, n int, work *sync.WaitGroup,
 ) error {
 	var joins errgroup.Group
 	joins.SetLimit(joinAtOnce)
+	admitted := make(chan struct{})
+	defer close(admitted)
+	start := func(run func()) { work.Go(func() { <-admitted; run() }) }
 	for i := range n {
-		joins.Go(func() error { return agent(ctx, client, engine, fmt.Sprintf("node-%05d", i), work) })
+		joins.Go(func() error { return agent(ctx, client, engine, fmt.Sprintf("node-%05d", i), start) })
 	}
 	return joins.Wait()
 }
@@ -34,7 +38,7 @@ func Agents(
 const joinAtOnce = 64
 
 func agent(
-	ctx context.Context, client apiconnect.ClusterServiceClient, engine, id string, work *sync.WaitGroup,
+	ctx context.Context, client apiconnect.ClusterServiceClient, engine, id string, start func(func()),
 ) error {
 	key, err := ca.NewKey()
 	if err != nil {
@@ -55,7 +59,7 @@ func agent(
 		return err
 	}
 	h := &http.Client{Transport: &http.Transport{TLSClientConfig: w.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true}}
-	work.Go(func() {
+	start(func() {
 		_ = session.Run(ctx, session.Config{ // it only ends with ctx
 			NodeID: id, Name: id, Client: h, Engines: func() []string { return []string{engine} },
 			Worker: &worker{}, Network: &network{}, Logger: slog.New(slog.DiscardHandler),

@@ -1,0 +1,137 @@
+// Package rows keeps rows in memory, in tables that are sorted by id and may have further indexes. A DB that was
+// committed never changes: a transaction copies the nodes of the B-trees that it writes to. So any number of goroutines
+// may read a DB or begin transactions on it, each of which results in a DB of its own.
+package rows
+
+import (
+	"iter"
+	"strings"
+	"sync/atomic"
+
+	"github.com/tidwall/btree"
+)
+
+// degree is half of the rows in a node of a tree. A change of one row copies a node on each level.
+const degree = 16
+
+type tree = btree.Map[string, any]
+
+// Schema declares tables. The zero value has none. It must not change once it has a DB.
+type Schema struct{ trees int }
+
+// Table holds rows, which are pointers of one type.
+type Table struct {
+	tree    int
+	id      func(any) string
+	indexes []*Index
+	counts  []*Count
+}
+
+// Index finds the rows of a table by keys, which needn't be unique.
+type Index struct {
+	tree int
+	keys func(any) []string
+}
+
+// Count counts the rows of a table by a key.
+type Count struct {
+	tree int
+	key  func(any) string
+}
+
+func (s *Schema) next() int { s.trees++; return s.trees - 1 }
+
+// NewTable declares a table.
+func NewTable[T any](s *Schema, id func(T) string) *Table {
+	return &Table{tree: s.next(), id: func(row any) string { return id(row.(T)) }}
+}
+
+// NewIndex declares an index. A row may have any number of keys, without the byte 0.
+func NewIndex[T any](s *Schema, t *Table, keys func(T) []string) *Index {
+	x := &Index{s.next(), func(row any) []string {
+		if row == nil {
+			return nil
+		}
+		return keys(row.(T))
+	}}
+	t.indexes = append(t.indexes, x)
+	return x
+}
+
+// NewCount declares a count. Rows with an empty key aren't counted.
+func NewCount[T any](s *Schema, t *Table, key func(T) string) *Count {
+	c := &Count{s.next(), func(row any) string {
+		if row == nil {
+			return ""
+		}
+		return key(row.(T))
+	}}
+	t.counts = append(t.counts, c)
+	return c
+}
+
+// ID returns the id of a row.
+func (t *Table) ID(row any) string { return t.id(row) }
+
+// DB is the rows at one moment.
+type DB struct {
+	trees []*tree
+	reads *atomic.Int64 // may be nil
+}
+
+// Empty returns a DB without rows.
+func (s *Schema) Empty() *DB {
+	db := &DB{}
+	for range s.trees {
+		db.trees = append(db.trees, btree.NewMap[string, any](degree))
+	}
+	return db
+}
+
+// Metered returns the same rows in a DB that adds each row that it returns to reads, as do those that result from it.
+func (db *DB) Metered(reads *atomic.Int64) *DB { return &DB{db.trees, reads} }
+
+func (db *DB) read(row any) any {
+	if db.reads != nil {
+		db.reads.Add(1)
+	}
+	return row
+}
+
+// Get returns a row by its id, or nil.
+func (db *DB) Get(t *Table, id string) any {
+	row, _ := db.trees[t.tree].Get(id)
+	return db.read(row)
+}
+
+// Last returns the row with the highest id, or nil.
+func (db *DB) Last(t *Table) any {
+	_, row, _ := db.trees[t.tree].Max()
+	return db.read(row)
+}
+
+// Len returns the number of rows in a table.
+func (db *DB) Len(t *Table) int { return db.trees[t.tree].Len() }
+
+// Count returns the number of rows with a key.
+func (db *DB) Count(c *Count, key string) int {
+	value, _ := db.trees[c.tree].Get(key)
+	n, _ := value.(int)
+	return n
+}
+
+// Prefix returns the rows whose ids start with prefix, by id. A transaction must not write during the iteration.
+func (db *DB) Prefix(t *Table, prefix string) iter.Seq[any] { return db.scan(t.tree, prefix) }
+
+// Find is like Prefix for the rows with a key.
+func (db *DB) Find(x *Index, key string) iter.Seq[any] { return db.scan(x.tree, entry(key, "")) }
+
+func entry(key, id string) string { return key + "\x00" + id }
+
+func (db *DB) scan(tree int, prefix string) iter.Seq[any] {
+	return func(yield func(any) bool) {
+		db.trees[tree].Ascend(prefix, func(key string, row any) bool {
+			return strings.HasPrefix(key, prefix) && yield(db.read(row))
+		})
+	}
+}

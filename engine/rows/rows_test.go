@@ -1,0 +1,98 @@
+package rows
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+)
+
+type row struct {
+	id   string
+	tags []string
+}
+
+var (
+	schema Schema
+	table  = NewTable(&schema, func(r *row) string { return r.id })
+	byTag  = NewIndex(&schema, table, func(r *row) []string { return r.tags })
+	byTags = NewCount(&schema, table, func(r *row) string { return strings.Join(r.tags, "") })
+)
+
+// twin is a DB with a map that has the same rows.
+type twin struct {
+	db   *DB
+	rows map[string]any
+}
+
+// next returns the result of a random transaction, whose changes must lead from one to the other.
+func (w twin) next(t *testing.T, r *rand.Rand) twin {
+	x, want := w.db.Begin(), maps.Clone(w.rows)
+	deletes := r.Float64()
+	for range r.IntN(1500) {
+		one := &row{id: fmt.Sprint(r.IntN(3000))}
+		for range r.IntN(3) {
+			one.tags = append(one.tags, fmt.Sprint(r.IntN(12)))
+		}
+		if r.Float64() < deletes {
+			x.Delete(table, one)
+			delete(want, one.id)
+		} else {
+			x.Put(table, one)
+			want[one.id] = one
+		}
+	}
+	db, changes := x.Commit()
+	got := maps.Clone(w.rows)
+	for _, c := range changes {
+		if c.After == nil {
+			delete(got, table.ID(c.Before))
+		} else if got[table.ID(c.After)] = c.After; c.Before != w.rows[table.ID(c.After)] {
+			t.Errorf("%v was not %v before", c.After, c.Before)
+		}
+	}
+	if !maps.Equal(got, want) {
+		t.Error("the changes lead to other rows")
+	}
+	return twin{db, want}
+}
+
+// Indexes and counts equal those computed from all rows, in every DB, whatever was begun on it at the same time.
+func TestAgainstAMap(t *testing.T) {
+	all := []twin{{schema.Empty(), map[string]any{}}}
+	for round := range uint64(30) {
+		var work sync.WaitGroup
+		var forks [2]twin
+		for i := range forks {
+			work.Go(func() { forks[i] = all[len(all)-1].next(t, rand.New(rand.NewPCG(round, uint64(i)))) })
+		}
+		work.Wait()
+		all = append(all, forks[:]...)
+	}
+	for i, w := range all {
+		key, count := fmt.Sprint(i%12), 0
+		var prefixed, tagged []any
+		for _, id := range slices.Sorted(maps.Keys(w.rows)) {
+			r := w.rows[id].(*row)
+			if strings.HasPrefix(id, key) {
+				prefixed = append(prefixed, r)
+			}
+			if slices.Contains(r.tags, key) {
+				tagged = append(tagged, r)
+			}
+			if strings.Join(r.tags, "") == key {
+				count++
+			}
+			if w.db.Get(table, id) != r {
+				t.Fatalf("DB %d has lost %v", i, r)
+			}
+		}
+		if !slices.Equal(slices.Collect(w.db.Prefix(table, key)), prefixed) || w.db.Len(table) != len(w.rows) ||
+			!slices.Equal(slices.Collect(w.db.Find(byTag, key)), tagged) || w.db.Count(byTags, key) != count {
+			t.Errorf("DB %d differs for %q", i, key)
+		}
+	}
+}

@@ -1,0 +1,200 @@
+package schedule
+
+import (
+	"cmp"
+	"container/heap"
+	"iter"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// Cluster is the nodes and what runs on them. state.View implements it.
+type Cluster interface {
+	Nodes() []*api.Node
+	TasksOf(service string) []*api.Task
+	TasksOn(node string) []*api.Task
+	LiveOn(node string) int
+	Version(service, hash string) *api.Version // nil: unknown, takes no room
+}
+
+// candidate is a node with its load.
+type candidate struct {
+	*api.Node
+	at    int  // in the placer's nodes
+	rank  int  // in its byLoad
+	alone bool // the cluster's only node
+	total int  // tasks
+	// What tasks reserve; until the node is measured, only those that the placer has added.
+	measured     bool
+	cpus, memory int64
+	gpus         int
+	ports        map[string][]occupant
+	// For the current group of requests:
+	mine    int    // tasks of the service
+	slots   int    // slots of the service whose newest task is here
+	failing bool   // the version fails here, or the request avoids the node
+	keep    bool   // the request would keep the node
+	near    int    // slots of the service under the same spread values
+	around  []*int // the counts that near is computed from
+}
+
+// occupant is a task that uses a port, on one address or (empty) on all.
+type occupant struct{ task, ip string }
+
+type placer struct {
+	cluster Cluster
+	nodes   []*candidate
+	byID    map[string]*candidate
+	byLoad  byLoad
+	newest  map[string]*api.Task // by slot
+	// perService counts live tasks of a service on each node, perSlot only the
+	// newest of each slot: the tasks that it replaces will stop soon and must not
+	// influence placement.
+	perService map[string]map[string]int
+	perSlot    map[string]map[string]int
+	failures   map[string]map[string]int
+	faults     map[string]map[string]int // tasks that a node's host kept from starting
+	paths      map[string][][]string     // see domains; by spread keys, then as nodes
+}
+
+func newPlacer(cluster Cluster) *placer {
+	nodes := cluster.Nodes()
+	p := &placer{
+		cluster: cluster, byID: make(map[string]*candidate, len(nodes)), newest: map[string]*api.Task{},
+		perService: map[string]map[string]int{}, perSlot: map[string]map[string]int{},
+		failures: map[string]map[string]int{}, faults: map[string]map[string]int{},
+	}
+	for _, n := range nodes {
+		c := &candidate{Node: n, alone: len(nodes) == 1, total: cluster.LiveOn(n.Id)}
+		p.nodes = append(p.nodes, c)
+		p.byID[n.Id] = c
+	}
+	slices.SortFunc(p.nodes, func(a, b *candidate) int { return cmp.Compare(a.Id, b.Id) })
+	for i, c := range p.nodes {
+		c.at = i
+		heap.Push(&p.byLoad, c)
+	}
+	return p
+}
+
+// countService counts the tasks of a service by node, once.
+func (p *placer) countService(id string) {
+	if p.perService[id] != nil {
+		return
+	}
+	p.perService[id], p.perSlot[id] = map[string]int{}, map[string]int{}
+	tasks := p.cluster.TasksOf(id)
+	for _, t := range tasks {
+		if n := p.newest[t.SlotId]; state.Live(t) && (n == nil || t.Attempt > n.Attempt) {
+			p.newest[t.SlotId] = t
+		}
+	}
+	for _, t := range tasks {
+		if p.byID[t.NodeId] == nil {
+			continue
+		}
+		if t.Status.GetHostFaultSince() != nil {
+			count(p.faults, id+"@"+t.Version, t.NodeId)
+		}
+		if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {
+			count(p.failures, id+"@"+t.Version, t.NodeId)
+		}
+		if state.Live(t) {
+			count(p.perService, id, t.NodeId)
+		}
+		if p.newest[t.SlotId] == t {
+			count(p.perSlot, id, t.NodeId)
+		}
+	}
+}
+
+func count(m map[string]map[string]int, key, node string) {
+	if m[key] == nil {
+		m[key] = map[string]int{}
+	}
+	m[key][node]++
+}
+
+// prepare gives a node the counts that the filters and the score of a request need.
+func (p *placer) prepare(c *candidate, r Request) {
+	p.countService(r.Service.Id)
+	c.mine, c.slots = p.perService[r.Service.Id][c.Id], p.perSlot[r.Service.Id][c.Id]
+	cpus, memory := spec.Reserved(r.Spec)
+	if c.measured || cpus == 0 && memory == 0 && r.Spec.GetGpus() == "" && len(r.Spec.GetHostPorts()) == 0 {
+		return
+	}
+	c.measured = true
+	for _, t := range p.cluster.TasksOn(c.Id) {
+		if state.Live(t) {
+			c.reserve(t.Id, p.cluster.Version(t.ServiceId, t.Version).GetTask())
+		}
+	}
+}
+
+// take adds a task to a node.
+func (p *placer) take(c *candidate, service, task string, s *api.TaskSpec) {
+	c.total++
+	heap.Fix(&p.byLoad, c.rank)
+	count(p.perService, service, c.Id)
+	count(p.perSlot, service, c.Id)
+	c.reserve(task, s)
+}
+
+func (c *candidate) reserve(task string, s *api.TaskSpec) {
+	cpus, memory := spec.Reserved(s)
+	gpus, _ := spec.GPUs(s)
+	c.cpus, c.memory, c.gpus = c.cpus+cpus, c.memory+memory, c.gpus+gpus
+	for _, port := range s.GetHostPorts() {
+		if c.ports == nil {
+			c.ports = map[string][]occupant{}
+		}
+		c.ports[portKey(port)] = append(c.ports[portKey(port)], occupant{task, port.HostIp})
+	}
+}
+
+// candidates returns the nodes to consider for a request: the one that it would keep, and then the least busy ones
+// until there are enough. With spread, any node may be the best. No task may be added meanwhile.
+func (p *placer) candidates(r Request, enough func() bool) iter.Seq[*candidate] {
+	if r.Pin == "" && len(r.Service.Spec.GetPlacement().GetSpread()) > 0 {
+		return slices.Values(p.nodes)
+	}
+	return func(yield func(*candidate) bool) {
+		first := p.byID[cmp.Or(r.Pin, r.Keep)]
+		if first != nil && !yield(first) || r.Pin != "" {
+			return
+		}
+		var seen []*candidate
+		for more := true; more && len(p.byLoad) > 0 && !enough(); {
+			c := heap.Pop(&p.byLoad).(*candidate)
+			seen, more = append(seen, c), c == first || yield(c)
+		}
+		for _, c := range seen {
+			heap.Push(&p.byLoad, c)
+		}
+	}
+}
+
+// byLoad is a heap of nodes by their number of tasks, and then by id.
+type byLoad []*candidate
+
+// Len, Less, Swap, Push and Pop implement heap.Interface.
+func (q byLoad) Len() int { return len(q) }
+func (q byLoad) Less(i, j int) bool {
+	return q[i].total < q[j].total || q[i].total == q[j].total && q[i].at < q[j].at
+}
+func (q byLoad) Swap(i, j int) {
+	q[i], q[j] = q[j], q[i]
+	q[i].rank, q[j].rank = i, j
+}
+func (q *byLoad) Push(x any) {
+	x.(*candidate).rank = len(*q)
+	*q = append(*q, x.(*candidate))
+}
+func (q *byLoad) Pop() any {
+	c := (*q)[len(*q)-1]
+	*q = (*q)[:len(*q)-1]
+	return c
+}

@@ -1,0 +1,80 @@
+package schedule_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"orch/engine/api"
+	"orch/engine/schedule"
+	"orch/engine/state"
+)
+
+// listed is a cluster without indexes.
+type listed struct {
+	nodes  []*api.Node
+	tasks  []*api.Task
+	specOf func(*api.Task) *api.TaskSpec
+}
+
+func (l listed) where(is func(*api.Task) bool) []*api.Task {
+	return slices.DeleteFunc(slices.Clone(l.tasks), func(t *api.Task) bool { return !is(t) })
+}
+
+func (l listed) Nodes() []*api.Node { return l.nodes }
+
+func (l listed) TasksOf(id string) []*api.Task {
+	return l.where(func(t *api.Task) bool { return t.ServiceId == id })
+}
+
+func (l listed) TasksOn(id string) []*api.Task {
+	return l.where(func(t *api.Task) bool { return t.NodeId == id })
+}
+
+func (l listed) LiveOn(id string) int {
+	return len(l.where(func(t *api.Task) bool { return t.NodeId == id && state.Live(t) }))
+}
+
+func (l listed) Version(service, hash string) *api.Version {
+	return &api.Version{Task: l.specOf(&api.Task{ServiceId: service, Version: hash})}
+}
+
+func placeOn(
+	nodes []*api.Node, tasks []*api.Task, specOf func(*api.Task) *api.TaskSpec, requests []schedule.Request,
+) []schedule.Decision {
+	return schedule.Place(listed{nodes, tasks, specOf}, requests)
+}
+
+// Considering only the least busy nodes gives what comparing all of them does. A spread over a label that no node has
+// forces that.
+func TestFewCandidatesSuffice(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		number := func(most int) int { return rapid.IntRange(0, most).Draw(t, "n") }
+		var nodes []*api.Node
+		for i := range 1 + number(12) {
+			nodes = append(nodes, &api.Node{Id: fmt.Sprint(i), Status: api.NodeUp, Facts: &api.NodeFacts{
+				CpusMilli: int64(number(9)), Runtimes: []*api.RuntimeFacts{{Name: api.RuntimeProcess}},
+			}})
+		}
+		var few, all []schedule.Request
+		for range 1 + number(10) {
+			id, keep, avoid := fmt.Sprint("s/", number(3)), fmt.Sprint(number(20)), fmt.Sprint(number(20))
+			task := &api.TaskSpec{Runtime: api.RuntimeProcess, Resources: &api.Resources{CpusMilli: int64(number(2))}}
+			for range 1 + number(4) {
+				r := schedule.Request{
+					Task: &api.Task{Version: fmt.Sprint(task.Resources.CpusMilli)}, Spec: task,
+					Keep: keep, Avoid: avoid, Service: &api.Service{Id: id},
+				}
+				few = append(few, r)
+				spread := &api.Placement{Spread: []string{"node.labels.none"}}
+				r.Service = &api.Service{Id: id, Spec: &api.ServiceSpec{Placement: spread}}
+				all = append(all, r)
+			}
+		}
+		if got, want := placeOn(nodes, nil, nil, few), placeOn(nodes, nil, nil, all); !slices.Equal(got, want) {
+			t.Fatalf("got %v, want %v", got, want)
+		}
+	})
+}
