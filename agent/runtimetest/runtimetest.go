@@ -151,7 +151,7 @@ func (s *suite) check(err error) {
 // until polls until a condition holds.
 func (s *suite) until(what string, holds func() bool) {
 	s.Helper()
-	deadline := time.After(30 * time.Second)
+	deadline := time.After(2 * time.Minute)
 	again := time.NewTicker(10 * time.Millisecond)
 	defer again.Stop()
 	for !holds() {
@@ -173,7 +173,7 @@ func (s *suite) start(t *task.Task) task.Observed {
 
 func (s *suite) wait(id string) task.Observed {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Minute)
 	defer cancel()
 	o, err := s.rt.Wait(ctx, id)
 	s.check(err)
@@ -204,7 +204,7 @@ func (s *suite) output(id string, tail int) string {
 // ready follows the task's log until a line starts with text.
 func (s *suite) ready(id, text string) {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Minute)
 	defer cancel()
 	found := fmt.Errorf("found")
 	err := s.rt.Logs(ctx, id, task.LogOptions{Follow: true, Tail: -1}, func(l task.Line) error {

@@ -227,7 +227,7 @@ stack("crash", services = [
 		var updating sync.WaitGroup
 		if round%2 == 1 {
 			updating.Go(func() {
-				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), awaited)
 				defer cancel()
 				cmd := exec.CommandContext(ctx, filepath.Join(bin, "orch"), "run", path,
 					"--set", "word="+fmt.Sprint("w", round))

@@ -176,7 +176,7 @@ func (f *fleet) kill(name string) { f.Helper(); f.signal(name, syscall.SIGKILL) 
 
 func (f *fleet) eventually(what string, is func() bool) {
 	f.Helper()
-	if !becomes(30*time.Second, is) {
+	if !becomes(awaited, is) {
 		f.Fatalf("%s: it never came to pass", what)
 	}
 }

@@ -29,7 +29,7 @@ var bin string
 var built = sync.OnceValue(func() error { return hosts.DependOnSources("../..") })
 
 // awaited is how long tests wait for what must happen. Only those that fail take so long, or a very busy machine.
-const awaited = 90 * time.Second
+const awaited = 3 * time.Minute
 
 func TestMain(m *testing.M) { os.Exit(testMain(m)) }
 

@@ -34,7 +34,7 @@ func (h *Host) start(name string, args ...string) error {
 // answers retries until try succeeds, for at most a minute. An error contains
 // the end of the log of the daemon that name is for.
 func (h *Host) answers(ctx context.Context, name string, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // a dockerd that was killed cleans up first
 	defer cancel()
 	tick := time.NewTicker(30 * time.Millisecond)
 	defer tick.Stop()
