@@ -39,7 +39,7 @@ var (
 	nodesByName        = rows.NewIndex(schema, nodeTable, one((*api.Node).GetName))
 	nodesByRole        = rows.NewIndex(schema, nodeTable, one((*api.Node).GetRole))
 	nodesByMeshAddress = rows.NewCount(schema, nodeTable, (*api.Node).GetMeshAddress)
-	servicesByMode     = rows.NewIndex(schema, serviceTable, one(func(s *api.Service) string { return s.Spec.GetMode() }))
+	servicesByMode     = rows.NewIndex(schema, serviceTable, one(modeOf))
 	servicesByAddress  = rows.NewIndex(schema, serviceTable, addressesOf)
 	servicesByNeed     = rows.NewIndex(schema, serviceTable, Needs)
 	tasksByNode        = rows.NewIndex(schema, taskTable, one((*api.Task).GetNodeId))
@@ -55,6 +55,8 @@ var (
 		return t.NodeId
 	})
 )
+
+func modeOf(s *api.Service) string { return s.Spec.GetMode() }
 
 // one returns the keys of rows that have one, unless it is empty.
 func one[T any](key func(T) string) func(T) []string {
