@@ -191,7 +191,11 @@ func (s *service) converge(slot *api.Slot) {
 	}
 	stays := s.best(others)
 	for _, t := range others {
-		if state.Wanted(t) && t != stays {
+		switch {
+		case !state.Wanted(t), t == stays:
+		case t.NodeId == "":
+			s.stop(t, "superseded before it had a node")
+		default:
 			s.stop(t, "a newer version came before it was needed")
 		}
 	}
@@ -266,7 +270,7 @@ func (s *service) best(ts []*api.Task) *api.Task {
 	var b *api.Task
 	for _, t := range ts {
 		switch {
-		case !state.Wanted(t):
+		case !state.Wanted(t), t.NodeId == "": // nobody would place it, or keep its wait up to date
 		case b == nil, s.serving(t) && !s.serving(b),
 			s.serving(t) == s.serving(b) && t.Status.GetState() > b.Status.GetState():
 			b = t
