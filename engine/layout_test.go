@@ -40,6 +40,7 @@ var may = map[string][]string{
 	"engine/notify":      {"engine/api", "engine/seal", "engine/state", "engine/trace"},
 	"engine/alert":       {"engine/api", "engine/rollout", "engine/state"},
 	"engine/event":       {"engine/api", "engine/certs", "engine/rollout", "engine/spec", "engine/state"},
+	"engine/logcursor":   {"engine/api"},
 	"engine/trace":       {"engine/api", "engine/rollout", "engine/state"},
 	"engine/access":      {"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/ca"},
 	"engine/backup":      {"engine/state", "engine/seal"},
@@ -67,7 +68,7 @@ var may = map[string][]string{
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/status", "engine/ca",
 		"engine/seal", "engine/reconcile", "engine/schedule", "engine/enroll", "engine/backup", "engine/datadir",
 		"engine/rollout", "engine/simulate", "engine/spelling", "engine/certs", "engine/tunnel", "engine/notify",
-		"engine/control", "engine/access", "engine/login", "engine/encrypted", "engine/event",
+		"engine/control", "engine/access", "engine/login", "engine/encrypted", "engine/event", "engine/logcursor",
 	},
 	"engine/metrics": {"engine/api", "engine/state", "engine/status"},
 	"engine/simulate": {

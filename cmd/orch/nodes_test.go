@@ -13,7 +13,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"orch/cmd/internal/clients"
 )
@@ -81,7 +80,7 @@ func (f *fleet) host(name string) string {
 }
 
 func (f *fleet) command(name string, args ...string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(f.Context(), awaited)
 	f.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "orch"), args...)
 	cmd.Env = append(os.Environ(), "ORCH_HOME="+f.home(name), "ORCH_CONFIG="+filepath.Join(f.dir, "config"),

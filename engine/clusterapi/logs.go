@@ -8,12 +8,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/logcursor"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/wake"
 )
 
 // Logs sends the log lines of a stack, a service, a job's newest run, a slot or a task, or the access logs of a stack
@@ -160,12 +163,48 @@ func (f *follower) more(first bool) {
 	for node, tasks := range byNode {
 		f.open++
 		f.add(func(ctx context.Context, emit func(*api.LogBatch) error) error {
-			err := f.server.LogSource.Logs(ctx, map[string][]string{node: tasks}, ask, emit)
+			err := f.server.logsOn(ctx, node, tasks, ask, emit)
 			if errors.Is(err, context.Canceled) {
 				return nil
 			}
 			return err
 		})
+	}
+}
+
+// logsOn passes on the logs of tasks on a node. When they are followed, it continues after the node has reconnected.
+func (s *Server) logsOn(
+	ctx context.Context, node string, tasks []string, ask *api.LogRequest, emit func(*api.LogBatch) error,
+) error {
+	connects := func() bool {
+		soon, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		return s.LogSource.Connected(soon, node)
+	}
+	live := func(id string) bool { return state.Live(s.Store.View().Task(id)) }
+	if s.Store.View().Node(node).GetStatus() == api.NodeUp {
+		connects() // it may be on its way to a new leader
+	}
+	cursor := logcursor.New(ask.Since, ask.Tail)
+	for again := false; ; again = true {
+		began, failed, next := time.Now(), false, &api.LogRequest{Follow: ask.Follow, Filter: ask.Filter}
+		next.Since, next.Tail = cursor.Open(began)
+		err := s.LogSource.Logs(ctx, map[string][]string{node: tasks}, next, func(b *api.LogBatch) error {
+			failed = failed || b.Error != ""
+			cursor.Advance(b)
+			return emit(b)
+		})
+		if lasting := again && time.Since(began) < time.Second; err != nil || !failed || !ask.Follow || lasting {
+			return err
+		}
+		for !wake.Sleep(ctx, time.Second/4) || !connects() { // its old session takes a moment to end
+			if ctx.Err() != nil || !slices.ContainsFunc(tasks, live) {
+				return ctx.Err()
+			}
+			if leader, _ := s.Store.Leader(); leader != s.NodeID { // no node will connect
+				return connect.NewError(connect.CodeUnavailable, errors.New("this engine does not lead any more"))
+			}
+		}
 	}
 }
 

@@ -10,14 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/show"
 	"orch/cmd/internal/ui/tree"
+	"orch/cmd/internal/view"
 	"orch/engine/api"
-	"orch/engine/wake"
 )
 
 // live sends the changes of a page, and the lines of its log, as server-sent events
@@ -168,39 +165,23 @@ func logsOf(address *url.URL) *api.LogsRequest {
 
 // lines sends the lines of logs until ctx ends. After an interruption it continues with the next line.
 func (s *session) lines(ctx context.Context, request *api.LogsRequest, send func(string, any) bool) {
-	for {
-		stream, err := s.client.Logs(ctx, connect.NewRequest(request))
-		if err == nil {
-			for stream.Receive() {
-				b := stream.Msg()
-				var all []logLine
-				for _, l := range b.Lines {
-					at := l.Time.AsTime()
-					request.Since, request.Tail = timestamppb.New(at.Add(1)), -1
-					all = append(all, logLine{
-						Time: at.Local().Format("15:04:05.000"), Task: l.TaskId, Text: show.Line(string(l.Text)),
-						Error: l.Stream == api.StreamStderr,
-					})
-				}
-				if b.Error != "" {
-					all = append(all, logLine{Text: b.Error, Error: true})
-				}
-				if len(all) > 0 && !send("lines", all) {
-					break
-				}
-			}
-			err = stream.Err()
-			stream.Close()
+	err := view.ReadLogs(ctx, s.client, request, func(b *api.LogBatch) error {
+		var all []logLine
+		for _, l := range b.Lines {
+			all = append(all, logLine{
+				Time: l.Time.AsTime().Local().Format("15:04:05.000"), Task: l.TaskId, Text: show.Line(string(l.Text)),
+				Error: l.Stream == api.StreamStderr,
+			})
 		}
-		if code := connect.CodeOf(err); err == nil || code == connect.CodeInvalidArgument ||
-			code == connect.CodeNotFound {
-			if err != nil {
-				send("lines", []logLine{{Text: clients.Explain(err), Error: true}})
-			}
-			return // no more lines will come
+		if b.Error != "" {
+			all = append(all, logLine{Text: b.Error, Error: true})
 		}
-		if !wake.Sleep(ctx, refreshEvery) {
-			return
+		if len(all) > 0 {
+			send("lines", all)
 		}
+		return ctx.Err()
+	})
+	if err != nil {
+		send("lines", []logLine{{Text: clients.Explain(err) + "; reload the page for more", Error: true}})
 	}
 }

@@ -17,6 +17,8 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/show"
 	"orch/engine/api"
+	"orch/engine/logcursor"
+	"orch/engine/wake"
 )
 
 // LogOptions are the flags of commands that print the output of tasks, or access logs.
@@ -81,6 +83,54 @@ func (o *LogOptions) Print(cmd *cobra.Command, id string) error {
 func (o *LogOptions) copy(
 	ctx context.Context, client clients.Cluster, request *api.LogsRequest, stdout, stderr io.Writer,
 ) error {
+	return ReadLogs(ctx, client, request, func(b *api.LogBatch) error { return o.batch(b, stdout, stderr) })
+}
+
+// ReadLogs passes the requested lines to emit. When they are followed, it continues after a change of the leader. It
+// changes the request.
+func ReadLogs(
+	ctx context.Context, client clients.Cluster, request *api.LogsRequest, emit func(*api.LogBatch) error,
+) error {
+	cursor := logcursor.New(request.Since, request.Tail)
+	for {
+		request.Since, request.Tail = cursor.Open(time.Now())
+		err := readLogs(ctx, client, request, func(b *api.LogBatch) error { cursor.Advance(b); return emit(b) })
+		if !request.Follow || !disconnected(err) || !reachable(ctx, client) {
+			if ctx.Err() != nil {
+				return nil
+			}
+			return err
+		}
+	}
+}
+
+// disconnected reports whether a stream has lost its connection or its leader, as opposed to being refused.
+func disconnected(err error) bool {
+	_, remote := errors.AsType[*connect.Error](err)
+	code := connect.CodeOf(err)
+	return remote && code != connect.CodeResourceExhausted &&
+		(!connect.IsWireError(err) || code == connect.CodeUnavailable || code == connect.CodeCanceled)
+}
+
+// reachable waits until the cluster has a leader again, and reports whether it has one in time.
+func reachable(ctx context.Context, client clients.Cluster) bool {
+	ctx, cancel := context.WithTimeout(ctx, reconnectTimeout)
+	defer cancel()
+	for lost := time.Now(); wake.Sleep(ctx, reconnectInterval); {
+		r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+		if err == nil && r.Msg.Leader != "" {
+			return true
+		}
+		if goneForGood(lost, err) {
+			break
+		}
+	}
+	return false
+}
+
+func readLogs(
+	ctx context.Context, client clients.Cluster, request *api.LogsRequest, emit func(*api.LogBatch) error,
+) error {
 	stream, err := client.Logs(ctx, connect.NewRequest(request))
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -98,7 +148,7 @@ func (o *LogOptions) copy(
 		if request.Filter != nil && len(m.Lines) > 0 && !m.Filtered {
 			return errors.New("the cluster's engines can't filter logs: upgrade them to the version of this command")
 		}
-		if err := o.batch(m, stdout, stderr); err != nil {
+		if err := emit(m); err != nil {
 			return err
 		}
 	}

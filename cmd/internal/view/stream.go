@@ -48,11 +48,16 @@ func forwardStream[T any](
 		if lost.IsZero() {
 			lost = time.Now()
 		}
-		var op *net.OpError
-		local := errors.As(err, &op) && op.Net == "unix"
-		if gone := time.Since(lost); gone > reconnectTimeout || gone > socketTimeout && local {
+		if goneForGood(lost, err) {
 			return err
 		}
 		wake.Sleep(ctx, reconnectInterval)
 	}
+}
+
+// goneForGood reports whether a cluster that has failed with err since a time isn't worth waiting for any longer.
+func goneForGood(since time.Time, err error) bool {
+	var op *net.OpError
+	gone, local := time.Since(since), errors.As(err, &op) && op.Net == "unix"
+	return gone > reconnectTimeout || gone > socketTimeout && local
 }
