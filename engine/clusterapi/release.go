@@ -144,6 +144,9 @@ func (s *Server) evaluate(ctx context.Context, ask *api.ApplyRequest) (*draft, e
 		return nil, err
 	}
 	d.warnings = append(d.warnings, missingLabels(s.Store.View(), stack)...)
+	if len(d.changes) == 0 { // any release brings the functions along
+		d.changes = alertChanges(s.Store.View(), d.release)
+	}
 	return d, nil
 }
 
