@@ -56,8 +56,9 @@ bench-cluster: build ## a cluster of three hosts beside Docker Swarm on the same
 bench-network: build ## the data plane beside HAProxy and nginx (apt-get install haproxy nginx wrk), and on three hosts; needs root and Docker
 	go run ./cmd/bench -network -orch bin/orch
 
-bench-scale: build ## one engine with many simulated nodes and tasks: NODES=1000 TASKS=10000
-	go run ./cmd/bench -scale -nodes $(or $(NODES),1000) -tasks $(or $(TASKS),10000)
+bench-scale: build ## one engine with many simulated nodes and tasks: NODES=1000 TASKS=10000; FULL=1: a million, without ports
+	go run ./cmd/bench -scale $(if $(FULL),-nodes 5000 -tasks 1000000 -ports=false,\
+		-nodes $(or $(NODES),1000) -tasks $(or $(TASKS),10000))
 
 fmt: build ## gofmt, and orch fmt for the playbooks
 	gofmt -w agent builtins cmd engine playbooks

@@ -60,7 +60,7 @@ func (w twin) next(t *testing.T, r *rand.Rand) twin {
 	return twin{db, want}
 }
 
-// Indexes and counts equal those computed from all rows, in every DB, whatever was begun on it at the same time.
+// Indexes and counts equal those computed from all rows, in every DB, whatever was started on it at the same time.
 func TestAgainstAMap(t *testing.T) {
 	all := []twin{{schema.Empty(), map[string]any{}}}
 	for round := range uint64(30) {

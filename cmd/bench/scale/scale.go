@@ -71,13 +71,16 @@ func Run(ctx context.Context, c Config) error {
 		if err != nil {
 			return fmt.Errorf("%s replicas: %w", s, err)
 		}
+		ps := "-"
+		if r.ps > 0 {
+			ps = fmt.Sprintf("%d ms", r.ps.Milliseconds())
+		}
 		speed := float64(s.services*s.replicas) / r.cpu.Seconds()
 		if first == 0 {
 			first = speed
 		}
-		fmt.Fprintf(w, "%s\t%d\t%.1f s\t%.1f s\t%.0f\t%.2f\t%.3f\t%.0f KB\t%.1f KB\t%d ms\n",
-			s, c.Nodes, r.took.Seconds(), r.cpu.Seconds(), speed, speed/first, r.idle, r.node/1000, r.task/1000,
-			r.ps.Milliseconds())
+		fmt.Fprintf(w, "%s\t%d\t%.1f s\t%.1f s\t%.0f\t%.2f\t%.3f\t%.0f KB\t%.1f KB\t%s\n",
+			s, c.Nodes, r.took.Seconds(), r.cpu.Seconds(), speed, speed/first, r.idle, r.node/1000, r.task/1000, ps)
 	}
 	return w.Flush()
 }
@@ -144,7 +147,7 @@ func (c Config) measure(ctx context.Context, s shape) (*result, error) {
 	if err == nil {
 		err = operator(ctx, client, filepath.Join(dir, "config"))
 	}
-	if err == nil {
+	if err == nil && c.Tasks <= mostListed {
 		r.ps, err = c.command(ctx, "ps")
 	}
 	return r, err
@@ -167,6 +170,9 @@ func (c Config) profile(name string) (stop func(), err error) {
 		_ = f.Close() // pprof reports a file that is cut
 	}, nil
 }
+
+// mostListed is the number of tasks up to which `orch ps` is measured.
+const mostListed = 100_000
 
 // settle is how long the engine idles before and while its idle CPU time is measured.
 const settle = 5 * time.Second

@@ -1,0 +1,100 @@
+package control_test
+
+import (
+	"bytes"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+	"orch/engine/control"
+	"orch/engine/script"
+	"orch/engine/simulate"
+	"orch/engine/state"
+)
+
+// crowded returns a cluster that runs services of ten tasks each.
+func crowded(t testing.TB, nodes, services int) *simulate.World {
+	w := script.New()
+	w.Quick = true
+	for i := range nodes {
+		require.NoError(t, w.NodeUp(&api.Node{Id: fmt.Sprint("n", i)}))
+	}
+	stack := &api.StackSpec{Name: "app"}
+	for i := range services {
+		stack.Services = append(stack.Services, &api.ServiceSpec{
+			Name: fmt.Sprint("s", i), Mode: api.ModeReplicated, Replicas: 10,
+			Task: &api.TaskSpec{Runtime: api.RuntimeProcess, Command: []string{"true"}},
+		})
+	}
+	_, err := w.Apply(stack, "run")
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Minute))
+	require.Equal(t, api.OutcomeSucceeded, w.State.View().Release("app", 1).Outcome)
+	return w
+}
+
+// reads returns how many rows Apply and Plan read for a command and for all that follows from it.
+func reads(t *testing.T, w *simulate.World, c *api.Command) int64 {
+	var n atomic.Int64
+	dirty := control.NewDirty(w.State.View())
+	dirty.Take(w.Now)
+	w.State = w.State.View().Metered(&n).Fork()
+	for queue := []*api.Command{c}; len(queue) > 0; queue = queue[1:] {
+		r, err := w.Propose(queue[0])
+		require.NoError(t, err)
+		v := w.State.View()
+		dirty.Changed(v, []state.Change{{Deltas: r.Deltas}})
+		pass := control.Plan(v, dirty.Take(w.Now), control.World{Followed: state.Everywhere}, w.Now)
+		for _, changes := range pass.Changes {
+			queue = append(queue, &api.Command{Kind: &api.Command_Changes{Changes: changes}})
+		}
+	}
+	return n.Load()
+}
+
+// An event takes the same work, however many services and tasks it doesn't concern.
+func TestReadsOfAnEvent(t *testing.T) {
+	var crash, join []int64
+	for _, services := range []int{3, 200} {
+		w := crowded(t, 20, services)
+		task := w.State.View().Task("app/s1.1#1")
+		failed := &api.TaskStatus{TaskId: task.Id, State: api.TaskState_TASK_STATE_FAILED}
+		crash = append(crash, reads(t, w, &api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{
+			Reports: []*api.ReportStatus{{NodeId: task.NodeId, Statuses: []*api.TaskStatus{failed}}},
+		}}}))
+		require.NotEmpty(t, w.State.View().Task("app/s1.1#2").GetNodeId(), "it is replaced")
+		node := &api.Node{Id: "new", Name: "new"}
+		join = append(join, reads(t, w, &api.Command{Kind: &api.Command_PutNode{PutNode: node}}))
+	}
+	require.Positive(t, min(crash[0], join[0]))
+	require.Equal(t, crash[0], crash[1], "a task crashes")
+	require.Equal(t, join[0], join[1], "a node joins")
+}
+
+// Steps are found among many, also those that remove services.
+func TestStepsOfALargeRelease(t *testing.T) {
+	w := crowded(t, 2, 40)
+	next := simulate.Older(w.State.View().Release("app", 1).Spec)
+	next.Services = next.Services[10:30]
+	_, err := w.Apply(next, "run")
+	require.NoError(t, err)
+	r := w.State.View().Release("app", 2)
+	require.Len(t, r.Steps, 40)
+	for _, step := range r.Steps {
+		require.Same(t, step, state.Step(r, step.Service))
+		require.Nil(t, state.Step(r, step.Service+"x"))
+	}
+}
+
+// BenchmarkRestore reads the snapshot of 100,000 tasks, as an engine does when it starts.
+func BenchmarkRestore(b *testing.B) {
+	var snapshot bytes.Buffer
+	require.NoError(b, crowded(b, 100, 10_000).State.View().WriteSnapshot(&snapshot))
+	for b.Loop() {
+		require.NoError(b, state.New().Restore(bytes.NewReader(snapshot.Bytes())))
+	}
+}
