@@ -17,6 +17,9 @@ import (
 func (s *Server) GetRecipient(
 	_ context.Context, r *connect.Request[api.GetRecipientRequest],
 ) (*connect.Response[api.GetRecipientResponse], error) {
+	if err := spec.Validate(&api.StackSpec{Name: r.Msg.Stack}); err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
 	recipient := encrypted.KeyOf(s.Key, r.Msg.Stack).Recipient()
 	return connect.NewResponse(&api.GetRecipientResponse{Recipient: recipient}), nil
 }
