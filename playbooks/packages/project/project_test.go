@@ -412,9 +412,11 @@ func TestConcurrentGets(t *testing.T) {
 	write(t, dir, map[string]string{"vendor/.orch-killed/old-a/x.star": ""}) // left by a process that was killed
 	var all sync.WaitGroup
 	var done atomic.Int32
+	opened := make(chan struct{})
 	for _, name := range names {
 		p := open(t, dir, fetch.Client{})
 		all.Go(func() {
+			<-opened
 			switch _, err := p.Get(t.Context(), name, "", "../"+name); {
 			case err == nil:
 				done.Add(1)
@@ -423,6 +425,7 @@ func TestConcurrentGets(t *testing.T) {
 			}
 		})
 	}
+	close(opened)
 	all.Wait()
 	// All have read the same state, so only the first may write.
 	if n, err := open(t, dir, fetch.Client{}).Verify(); n != 1 || done.Load() != 1 || err != nil {
