@@ -261,3 +261,6 @@ func (e *Engine) Close() error {
 	}
 	return err
 }
+
+// View returns the state as far as this engine has applied the log.
+func (e *Engine) View() state.View { return e.store.View() }

@@ -94,9 +94,9 @@ func (l *Loop) Run(ctx context.Context) error {
 		// The loop's own changes are handled at once; others are collected for as
 		// long as the pass took, so that a large cluster is handled in a few large
 		// passes.
-		pause := min(time.Since(now), 50*time.Millisecond)
+		pause := min(time.Since(now), time.Second)
 		if len(pass.Changes) == 0 {
-			timer.Reset(d.sleep(time.Now()))
+			timer.Reset(d.sleep(l.Store.View(), time.Now()))
 			var followed <-chan struct{}
 			if len(d.follows) > 0 {
 				followed = l.Follower.News()
@@ -137,8 +137,8 @@ type dirty struct {
 	follows  map[string]bool
 }
 
-// idle is how long the loop sleeps at most. It then plans for all services, in case a change was
-// missed.
+// idle is how long the loop sleeps at most, and a millisecond more for each task. It then plans for all services, in
+// case a change was missed.
 const idle = 30 * time.Second
 
 func (d *dirty) everything(v state.View) {
@@ -193,8 +193,9 @@ func (d *dirty) followed() {
 	}
 }
 
-func (d *dirty) sleep(now time.Time) time.Duration {
-	next := now.Add(idle)
+func (d *dirty) sleep(v state.View, now time.Time) time.Duration {
+	_, tasks := v.Size()
+	next := now.Add(idle + time.Duration(tasks)*time.Millisecond)
 	for _, at := range d.wake {
 		if at.Before(next) {
 			next = at

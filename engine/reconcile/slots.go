@@ -13,8 +13,8 @@ import (
 )
 
 // slotsAtOnce bounds how many slots one plan adds, so that a mistaken count can be corrected while it is being carried
-// out. A large service may grow by a quarter at once: each plan looks at all of its tasks.
-func (s *service) slotsAtOnce() int { return max(2000, len(s.slotIDs)/4) }
+// out. A large service may double at once: each plan looks at all of its tasks.
+func (s *service) slotsAtOnce() int { return max(2000, len(s.slotIDs)) }
 
 // slots brings the set of slots to the declared one, then converges each slot.
 func (s *service) slots() {

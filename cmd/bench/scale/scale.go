@@ -71,6 +71,7 @@ func Run(ctx context.Context, c Config) error {
 		if err != nil {
 			return fmt.Errorf("%s replicas: %w", s, err)
 		}
+		fmt.Fprintf(os.Stderr, "bench: ready after %.0f s\n", r.took.Seconds())
 		ps := "-"
 		if r.ps > 0 {
 			ps = fmt.Sprintf("%d ms", r.ps.Milliseconds())
@@ -139,8 +140,11 @@ func (c Config) measure(ctx context.Context, s shape) (*result, error) {
 		return nil, err
 	}
 	err = poll(ctx, func() (bool, error) {
-		all, err := client.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{}))
-		return err == nil && len(all.Msg.Stacks) == 1 && all.Msg.Stacks[0].Converged, err
+		release := e.View().Release("scale", 1) // the API would count all tasks for each question
+		if release.Outcome != "" && release.Outcome != api.OutcomeSucceeded {
+			return false, errors.New(release.Reason)
+		}
+		return release.Outcome != "", nil
 	})
 	r.took, r.cpu = time.Since(began), cpu()-busy
 	r.task = (heap() - joined) / float64(s.services*s.replicas)

@@ -26,7 +26,7 @@ func PrintTasks(cmd *cobra.Command, request *api.ListTasksRequest, output string
 		return err
 	}
 	tasks := r.Msg.Tasks
-	slices.SortStableFunc(tasks, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })
+	slices.SortFunc(tasks, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })
 	if output == "json" {
 		return cli.PrintMessages(cmd, tasks)
 	}
