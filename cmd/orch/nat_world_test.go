@@ -57,7 +57,7 @@ func TestClusterBehindNAT(t *testing.T) {
 	for _, port := range []int{9090, 9091} {
 		w.everyOne(lead, fmt.Sprintf("http://127.0.0.1:%d/", port))
 	}
-	says(t, w.orch(lead, "exec", "far/web.n3", "/testserver", "capture", "lo", "x"), "ready") // by a tunnel
+	says(t, w.orch(lead, "exec", "far/web.n3", "/testserver", "echo", "from afar"), "from afar") // by a tunnel
 	out, err := w.command(lead, "network", "check").CombinedOutput()
 	if out = []byte(strings.Join(strings.Fields(string(out)), " ")); err == nil ||
 		!strings.Contains(string(out), "n2 n3 mesh WRONG both are behind NAT") ||

@@ -10,7 +10,7 @@
 //
 // It also answers datagrams to that port with hostname and $TAG.
 //
-// With the arguments "capture LINK PATTERN" it counts frames instead.
+// With the arguments "capture LINK PATTERN" it counts frames instead, and with "echo TEXT" it prints the text.
 //
 // It exits on SIGTERM, or $GRACE (such as 2s) later if that is set.
 package main
@@ -33,6 +33,10 @@ import (
 func main() {
 	if len(os.Args) == 4 && os.Args[1] == "capture" {
 		capture(os.Args[2], os.Args[3])
+		return
+	}
+	if len(os.Args) == 3 && os.Args[1] == "echo" {
+		fmt.Println(os.Args[2])
 		return
 	}
 	http.HandleFunc("/health", func(w http.ResponseWriter, _ *http.Request) {
