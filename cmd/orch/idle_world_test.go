@@ -31,7 +31,11 @@ func (w *world) silent() bool {
 		cmd := h.Command(ctx, "ip", "monitor", "link", "address", "route")
 		out, err := cmd.StdoutPipe()
 		must(w.T, err)
-		must(w.T, cmd.Start())
+		if err = cmd.Start(); err != nil && ctx.Err() != nil { // another host has written already, or time is up
+			written.Store(true)
+			break
+		}
+		must(w.T, err)
 		reading.Go(func() {
 			if bufio.NewScanner(out).Scan() {
 				written.Store(true)
