@@ -227,7 +227,8 @@ stack("crash", services = [
 		var updating sync.WaitGroup
 		if round%2 == 1 {
 			updating.Go(func() {
-				ctx, cancel := context.WithTimeout(t.Context(), awaited)
+				// If the engine is dead already, the command runs one itself, until it is killed in turn.
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 				defer cancel()
 				cmd := exec.CommandContext(ctx, filepath.Join(bin, "orch"), "run", path,
 					"--set", "word="+fmt.Sprint("w", round))
