@@ -18,7 +18,7 @@ func TestLogsAndCopyDuringAFailover(t *testing.T) {
 	lead := f.leader("n1")
 	at, path := f.other(lead), filepath.Join(f.dir, "s.star")
 	must(t, os.WriteFile(path, []byte(`stack("s", services = [service("a", mode = "global", stop_grace = "1s",
-    command = ["sh", "-c", "truncate -s 32M big; while :; do echo $$ $((i += 1)); sleep 0.2; done"],
+    command = ["sh", "-c", "truncate -s 32M big; while [ -e big ]; do echo $$ $((i += 1)); sleep 0.2; done"],
     update = rollout(monitor = "0s"))])`), 0o644))
 	f.on(at, "run", path)
 	start := func(args ...string) (*exec.Cmd, *bufio.Reader) {
