@@ -20,7 +20,8 @@ type timed struct {
 
 // RuntimeCalls returns how long the runtimes have taken since this worker was created.
 func (w *Worker) RuntimeCalls() (all []*api.RuntimeCalls) {
-	for _, r := range w.timed {
+	for _, runtime := range w.runtimes {
+		r := runtime.(*timed)
 		r.mu.Lock()
 		for _, c := range r.calls {
 			all = append(all, proto.CloneOf(c))

@@ -51,7 +51,6 @@ type Config struct {
 type Worker struct {
 	Config
 	runtimes     map[string]Runtime
-	timed        []*timed    // the same
 	inner        *Worker     // runs the sidecars of the tasks; nil in that worker itself
 	reports      wake.Signal // there are statuses to report
 	localChanges wake.Signal // localTasks may have changed
@@ -86,8 +85,7 @@ func newWorker(c Config) *Worker {
 		actors: map[string]*actor{}, next: map[string]*api.Assignment{}, changed: map[string]bool{},
 	}
 	for _, r := range c.Runtimes {
-		t := &timed{Runtime: r, calls: map[string]*api.RuntimeCalls{}}
-		w.runtimes[r.Name()], w.timed = t, append(w.timed, t)
+		w.runtimes[r.Name()] = &timed{Runtime: r, calls: map[string]*api.RuntimeCalls{}}
 	}
 	return w
 }

@@ -73,7 +73,7 @@ func Ahead(
 	if err != nil {
 		return nil, nil, err
 	}
-	begun := w.Now
+	started := w.Now
 	for range mostTurns {
 		if err := ctx.Err(); err != nil {
 			return nil, nil, err
@@ -88,7 +88,7 @@ func Ahead(
 		}
 		next := w.nextWake()
 		rel := w.State.View().Release(stack, r.Release)
-		if rel.GetOutcome() != "" || next.IsZero() || next.Sub(begun) > farthest {
+		if rel.GetOutcome() != "" || next.IsZero() || next.Sub(started) > farthest {
 			break
 		}
 		w.Now = next

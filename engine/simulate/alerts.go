@@ -65,7 +65,7 @@ func (p *Played) notify(v state.View, d state.Delta) {
 		for _, e := range event.Describe(d) {
 			if e.Time = timestamppb.New(p.last); notify.Wants(h, e) {
 				p.Notifications = append(p.Notifications,
-					Notification{short(h.Name), e.Type, notify.Fill(h.Template, "", e), p.last.Sub(p.begun)})
+					Notification{short(h.Name), e.Type, notify.Fill(h.Template, "", e), p.last.Sub(p.started)})
 			}
 		}
 	}

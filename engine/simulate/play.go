@@ -46,7 +46,7 @@ type Play struct {
 	// Down is when nodes go down, by name: how long after the release began, or, if negative, once
 	// its first new task is ready.
 	Down map[string]time.Duration
-	// Kill reports whether the leader is killed once a service's op, from 0, has begun.
+	// Kill reports whether the leader is killed once a service's op, from 0, has started.
 	Kill func(service string, op int) bool
 	// Watch is how long the simulation continues after the release, for alerts. Their probes have the results in
 	// Probes under "SERVICE:ALERT".
@@ -108,7 +108,7 @@ func (w *World) comeUp(ctx context.Context, s Source, what string) error {
 	if err != nil {
 		return fmt.Errorf("%s is refused: %w", what, err)
 	}
-	begun := w.Now
+	started := w.Now
 	for turn := 0; ; turn++ {
 		if err := w.Settle(); err != nil {
 			return err
@@ -118,7 +118,7 @@ func (w *World) comeUp(ctx context.Context, s Source, what string) error {
 		switch {
 		case rel.GetOutcome() == api.OutcomeSucceeded:
 			return nil
-		case rel.GetOutcome() != "" || next.IsZero() || next.Sub(begun) > steadyIn || turn > mostTurns:
+		case rel.GetOutcome() != "" || next.IsZero() || next.Sub(started) > steadyIn || turn > mostTurns:
 			return fmt.Errorf("%s doesn't come up: %s", what, w.why(rel))
 		case ctx.Err() != nil:
 			return fmt.Errorf("%s takes too long: %w", what, context.Cause(ctx))
@@ -128,7 +128,7 @@ func (w *World) comeUp(ctx context.Context, s Source, what string) error {
 }
 
 // equip gives a world the Play's strategies, probes and fates.
-func (p *Play) equip(w *World, begun time.Time) {
+func (p *Play) equip(w *World, started time.Time) {
 	w.Strategy, w.JobsEnd = p.Strategy, true
 	w.Prober = &answers{play: p, world: w, given: map[string]*api.Sample{}, turns: map[string]int{}}
 	if p.Fate == nil {
@@ -138,7 +138,7 @@ func (p *Play) equip(w *World, begun time.Time) {
 		if !p.own(t.ServiceId) {
 			return Fate{}
 		}
-		return p.Fate(t, p.version(t), !begun.IsZero() && !t.CreatedAt.AsTime().Before(begun))
+		return p.Fate(t, p.version(t), !started.IsZero() && !t.CreatedAt.AsTime().Before(started))
 	}
 }
 
@@ -192,8 +192,8 @@ func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 	for service, rate := range p.Load {
 		p.meters[service] = &meter{rate: rate}
 	}
-	r := &run{Play: p, World: w, begun: w.Now, down: map[string]bool{}, killed: map[string]bool{}}
-	p.equip(w, r.begun)
+	r := &run{Play: p, World: w, started: w.Now, down: map[string]bool{}, killed: map[string]bool{}}
+	p.equip(w, r.started)
 	r.out = newPlayed(p, w)
 	p.noteTraffic(w.State.View(), w)
 	for _, m := range p.meters { // it was the same before
@@ -220,7 +220,7 @@ func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 			r.again = false
 			continue
 		}
-		if end.IsZero() && (r.over() || next.IsZero() || next.Sub(r.begun) > farthest) {
+		if end.IsZero() && (r.over() || next.IsZero() || next.Sub(r.started) > farthest) {
 			end = r.Now.Add(p.Watch)
 		}
 		if next, err = r.alerts(next); err != nil {
@@ -241,7 +241,7 @@ func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 type run struct {
 	*Play
 	*World
-	begun    time.Time
+	started  time.Time
 	number   uint64 // of the release
 	newReady bool
 	again    bool // a new leader hasn't planned yet
@@ -270,7 +270,7 @@ func (r *run) committed(v state.View, deltas []state.Delta) error {
 	for _, d := range deltas {
 		switch after := d.After.(type) {
 		case *api.Task:
-			fresh := r.own(after.ServiceId) && !after.CreatedAt.AsTime().Before(r.begun)
+			fresh := r.own(after.ServiceId) && !after.CreatedAt.AsTime().Before(r.started)
 			r.newReady = r.newReady || fresh && after.Status.GetReady()
 		case *api.Rollout:
 			before, _ := d.Before.(*api.Rollout)
@@ -302,7 +302,7 @@ func (r *run) outside() (did bool, next time.Time, err error) {
 		return false
 	}
 	for name, after := range r.Down {
-		if r.down[name] || after < 0 && !r.newReady || !due(r.begun.Add(after)) {
+		if r.down[name] || after < 0 && !r.newReady || !due(r.started.Add(after)) {
 			continue
 		}
 		r.down[name], did = true, true

@@ -25,10 +25,10 @@ type Played struct {
 	Notifications   []Notification
 	Services        map[string]*ServicePlayed
 
-	play  *Play
-	world *World
-	begun time.Time
-	last  time.Time // of the newest entry
+	play    *Play
+	world   *World
+	started time.Time
+	last    time.Time // of the newest entry
 }
 
 // ServicePlayed is the result of a Play for one service.
@@ -62,7 +62,7 @@ type PlayedTask struct {
 }
 
 func newPlayed(p *Play, w *World) *Played {
-	out := &Played{play: p, world: w, begun: w.Now, last: w.Now, Services: map[string]*ServicePlayed{}}
+	out := &Played{play: p, world: w, started: w.Now, last: w.Now, Services: map[string]*ServicePlayed{}}
 	for _, s := range []*api.StackSpec{p.Before.Spec, p.After.Spec} {
 		for _, svc := range s.Services {
 			n := int(svc.Replicas)
@@ -147,9 +147,9 @@ func (p *Played) end(number uint64) *Played {
 	v := p.world.State.View()
 	rel := v.Release(p.play.After.Spec.Name, number)
 	p.Outcome, p.Reason = rel.GetOutcome(), rel.GetReason()
-	p.Took = p.last.Sub(p.begun)
+	p.Took = p.last.Sub(p.started)
 	if rel.GetEndedAt() != nil {
-		p.Took = rel.EndedAt.AsTime().Sub(p.begun)
+		p.Took = rel.EndedAt.AsTime().Sub(p.started)
 	}
 	for name, s := range p.Services {
 		svc := v.Service(spec.ServiceID(rel.GetStack(), name))
@@ -216,9 +216,9 @@ func (p *Played) op(v state.View, places map[string]string, op *api.Op) PlayedOp
 			ids[i] = short(ids[i])
 		}
 	}
-	out := PlayedOp{Op: op, On: nodes, At: op.BegunAt.AsTime().Sub(p.begun), Ended: -1}
+	out := PlayedOp{Op: op, On: nodes, At: op.BegunAt.AsTime().Sub(p.started), Ended: -1}
 	if op.EndedAt != nil {
-		out.Ended = op.EndedAt.AsTime().Sub(p.begun)
+		out.Ended = op.EndedAt.AsTime().Sub(p.started)
 	}
 	return out
 }
