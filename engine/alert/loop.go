@@ -97,10 +97,7 @@ func (l *Loop) Run(ctx context.Context) error {
 // are raised but no longer declared end.
 func (l *Loop) declared(ctx context.Context, known map[string]*watch) map[string]*watch {
 	v, all := l.Store.View(), map[string]*watch{}
-	for _, svc := range v.Services() {
-		if len(svc.Spec.GetAlerts())+len(svc.Alerts) == 0 {
-			continue // as most
-		}
+	for _, svc := range v.AlertingServices() {
 		runs := !svc.Removed && !v.Stack(svc.Stack).GetStopped()
 		for _, spec := range svc.Spec.GetAlerts() {
 			if !runs {

@@ -91,7 +91,7 @@ func Next(v state.View, applied uint64, now time.Time) Plan {
 // Names returns the host names of routes that need certificates, with the source: api.TLSAcme or api.TLSInternal.
 func Names(v state.View) map[string]string {
 	all := map[string]string{}
-	for _, svc := range v.Services() {
+	for _, svc := range v.RoutedServices() {
 		for _, r := range svc.Spec.GetRoutes() {
 			if svc.Removed || r.Tls != api.TLSAcme && r.Tls != api.TLSInternal {
 				continue

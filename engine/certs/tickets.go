@@ -49,7 +49,7 @@ func rotation(k *api.TicketKeys) time.Time { return k.GetRotatedAt().AsTime().Ad
 
 // secured reports whether there is a route that serves HTTPS.
 func secured(v state.View) bool {
-	return slices.ContainsFunc(v.Services(), func(svc *api.Service) bool {
+	return slices.ContainsFunc(v.RoutedServices(), func(svc *api.Service) bool {
 		return !svc.Removed && slices.ContainsFunc(svc.Spec.GetRoutes(), func(r *api.RouteSpec) bool {
 			return r.Tls != api.TLSOff
 		})

@@ -170,6 +170,9 @@ func (s *Server) complete(ctx context.Context, d *draft) error {
 	}
 	d.release.By = ca.From(ctx).ID
 	v := s.Store.View()
+	if err := plausibleSize(v, stack); err != nil {
+		return err
+	}
 	if err := elsewhere(v, stack); err != nil {
 		return err
 	}

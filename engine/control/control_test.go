@@ -2,6 +2,7 @@ package control_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -36,9 +37,21 @@ func nothingIsMissed(t *testing.T, event func(*rapid.T, *simulate.World) error) 
 		w := script.New()
 		w.Break("bad", "it broke", -1, -1)
 		d := control.NewDirty(w.State.View())
-		w.Choose = func(_ state.View, now time.Time) []string { return d.Take(now) }
+		var focused control.Pass
+		w.Choose = func(v state.View, now time.Time) []string {
+			due, asked := d.Take(now), rollout.World{Strategy: w.Strategy, Prober: w.Prober}
+			world := control.World{World: asked, Followed: state.Everywhere, Focus: d.Focus()}
+			focused = control.Plan(v, due, world, now)
+			return due
+		}
 		w.NextWake = d.Next
-		w.Planned = d.Note
+		w.Planned = func(p control.Pass) {
+			same := func(a, b *api.Changes) bool { return proto.Equal(a, b) }
+			if !slices.EqualFunc(p.Changes, focused.Changes, same) {
+				t.Fatalf("from all slots:\n%v\nfrom those in focus:\n%v", p.Changes, focused.Changes)
+			}
+			d.Note(focused)
+		}
 		w.Committed = func(v state.View, deltas []state.Delta) error {
 			d.Changed(v, []state.Change{{Deltas: deltas}})
 			return nil

@@ -69,11 +69,11 @@ type living struct {
 
 // predecessor returns the task that t replaces, or nil if none runs. settled is set if none of the
 // service's tasks is stopping, so that no more room will become free by itself.
-func (p *planner) predecessor(t *api.Task) (old *api.Task, settled bool) {
+func (p *planner) predecessor(pl planned, t *api.Task) (old *api.Task, settled bool) {
 	l := p.live[t.ServiceId]
 	if l == nil {
 		l = &living{bySlot: map[string][]*api.Task{}}
-		for _, o := range p.view.TasksOf(t.ServiceId) {
+		for _, o := range pl.plan.Tasks {
 			if state.Live(o) {
 				l.bySlot[o.SlotId] = append(l.bySlot[o.SlotId], o)
 				l.leaving = l.leaving || o.Desired == api.TaskDesired_TASK_DESIRED_STOP

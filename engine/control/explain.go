@@ -16,6 +16,6 @@ func Explain(v state.View, t *api.Task, now time.Time) []*api.NodeFit {
 		return nil
 	}
 	p := planner{view: v, now: now}
-	r := p.request(planned{svc, reconcile.Service(v, svc, state.Everywhere, now)}, t)
+	r := p.request(planned{svc, reconcile.Service(v, svc, state.Everywhere, now, nil)}, t)
 	return schedule.Explain(v, r)
 }

@@ -3,18 +3,16 @@ package control
 import (
 	"time"
 
+	"orch/engine/reconcile"
 	"orch/engine/state"
 )
 
 // Dirty exports the loop's set of services to plan for to tests.
-type Dirty struct{ d dirty }
+type Dirty struct{ d *dirty }
 
-func NewDirty(v state.View) *Dirty {
-	d := &Dirty{dirty{services: map[string]bool{}, wake: map[string]time.Time{}}}
-	d.d.everything(v)
-	return d
-}
+func NewDirty(v state.View) *Dirty { return &Dirty{newDirty(v)} }
 
+func (d *Dirty) Focus() map[string]*reconcile.Focus           { return d.d.focus }
 func (d *Dirty) Take(now time.Time) []string                  { return d.d.take(now) }
 func (d *Dirty) Note(p Pass)                                  { d.d.note(p) }
 func (d *Dirty) Changed(v state.View, changes []state.Change) { d.d.changed(v, changes) }

@@ -24,26 +24,29 @@ const entrySize = 2000
 
 // Pass is the plan for a set of services.
 type Pass struct {
-	Changes  []*api.Changes       // to be proposed in this order
-	Wake     map[string]time.Time // by service, when to plan again
-	Unplaced []string             // services with tasks that fit no node
-	Follows  []string             // services that wait for nodes to apply the endpoint table
+	Changes  []*api.Changes              // to be proposed in this order
+	Wake     map[string]time.Time        // by service, when to plan again
+	Unplaced []string                    // services with tasks that fit no node
+	Follows  []string                    // services that wait for nodes to apply the endpoint table
+	Focus    map[string]*reconcile.Focus // for the next pass, by service; may be nil
 }
 
 // World is what a pass depends on beside the state.
 type World struct {
 	rollout.World
 	Followed state.Followed
+	Focus    map[string]*reconcile.Focus // of earlier passes, by service; it only saves time
 }
 
 // Plan plans for the named services (unknown ones are skipped) in the state v at now. It is pure,
 // and empty at the fixpoint.
 func Plan(v state.View, services []string, world World, now time.Time) Pass {
-	p := planner{view: v, now: now, Pass: Pass{Wake: map[string]time.Time{}}, batch: &api.Changes{}}
+	p := planner{view: v, now: now, batch: &api.Changes{}}
+	p.Wake, p.Focus = map[string]time.Time{}, map[string]*reconcile.Focus{}
 	p.releases(services)
 	for _, id := range services {
 		svc := v.Service(id)
-		if svc == nil {
+		if p.Focus[id] = nil; svc == nil {
 			continue
 		}
 		if r := v.Rollout(svc.RolloutId); r != nil {
@@ -56,7 +59,8 @@ func Plan(v state.View, services []string, world World, now time.Time) Pass {
 				continue
 			}
 		}
-		plan := reconcile.Service(v, svc, world.Followed, now)
+		plan := reconcile.Service(v, svc, world.Followed, now, world.Focus[id])
+		p.Focus[id] = plan.Focus
 		p.wake(id, plan.Wake)
 		if plan.Follows {
 			p.Follows = append(p.Follows, id)
@@ -111,7 +115,8 @@ type planner struct {
 	full  map[string]string  // see crowded; by version
 	// See volumesOf; by stack.
 	volumes map[string]map[string][]heldVolume
-	waits   map[string]string // see inherit; by task
+	waits   map[string]string    // see inherit; by task
+	put     map[string]*api.Slot // that the plans write, by id; filled when needed
 }
 
 type planned struct {
@@ -132,12 +137,22 @@ func (p *planner) add(svc *api.Service, plan *reconcile.Plan) {
 	p.plans = append(p.plans, planned{svc, plan})
 }
 
+// busy is a view that leaves out the tasks of quiet slots, as schedule.Cluster allows.
+type busy struct {
+	state.View
+	tasks map[string][]*api.Task // by service
+}
+
+func (b busy) TasksOf(service string) []*api.Task { return b.tasks[service] }
+
 // place chooses nodes for the tasks of all plans, then for those that should leave theirs, and
 // merges the plans into entries.
 func (p *planner) place() {
 	var requests []schedule.Request
 	var owner []int
+	cluster := busy{p.view, map[string][]*api.Task{}}
 	for i, pl := range p.plans {
+		cluster.tasks[pl.svc.Id] = pl.plan.Tasks
 		for _, t := range pl.plan.Place {
 			requests = append(requests, p.request(pl, t))
 			owner = append(owner, i)
@@ -159,7 +174,7 @@ func (p *planner) place() {
 		}
 	}
 	if len(requests) > 0 {
-		decisions := schedule.Place(p.view, requests)
+		decisions := schedule.Place(cluster, requests)
 		for i, d := range decisions {
 			if i >= urgent {
 				p.move(p.plans[owner[i]], moves[i-urgent], d)
@@ -242,7 +257,7 @@ func (p *planner) request(pl planned, t *api.Task) schedule.Request {
 		r.Pin = p.nodeNamed(state.SlotNode(&api.Slot{Key: strings.TrimPrefix(t.SlotId, svc.Id+".")}))
 		return r
 	}
-	if old, settled := p.predecessor(t); old != nil {
+	if old, settled := p.predecessor(pl, t); old != nil {
 		switch s := p.view.Version(svc.Id, old.Version).GetTask(); {
 		case t.Hold:
 			r.Instead, r.InsteadSpec = old, s
@@ -292,11 +307,17 @@ func (p *planner) pin(pl planned, r schedule.Request, node string) {
 	if r.Service.Spec.Mode == api.ModeGlobal || spec.LocalVolume(r.Spec) == nil {
 		return
 	}
-	for _, s := range pl.plan.Changes.PutSlots {
-		if s.Id == r.Task.SlotId {
-			s.NodeId = node // made in this plan
-			return
+	if p.put == nil {
+		p.put = map[string]*api.Slot{}
+		for _, pl := range p.plans {
+			for _, s := range pl.plan.Changes.PutSlots {
+				p.put[s.Id] = s
+			}
 		}
+	}
+	if s := p.put[r.Task.SlotId]; s != nil {
+		s.NodeId = node
+		return
 	}
 	if s := p.view.Slot(r.Task.SlotId); s != nil && s.NodeId != node {
 		s = proto.CloneOf(s)

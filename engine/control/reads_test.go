@@ -3,6 +3,7 @@ package control_test
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,8 +17,8 @@ import (
 	"orch/engine/state"
 )
 
-// crowded returns a cluster that runs services of ten tasks each.
-func crowded(t testing.TB, nodes, services int) *simulate.World {
+// crowded returns a cluster that runs services.
+func crowded(t testing.TB, nodes, services int, replicas int32) *simulate.World {
 	w := script.New()
 	w.Quick = true
 	for i := range nodes {
@@ -26,7 +27,7 @@ func crowded(t testing.TB, nodes, services int) *simulate.World {
 	stack := &api.StackSpec{Name: "app"}
 	for i := range services {
 		stack.Services = append(stack.Services, &api.ServiceSpec{
-			Name: fmt.Sprint("s", i), Mode: api.ModeReplicated, Replicas: 10,
+			Name: fmt.Sprint("s", i), Mode: api.ModeReplicated, Replicas: replicas,
 			Task: &api.TaskSpec{Runtime: api.RuntimeProcess, Command: []string{"true"}},
 		})
 	}
@@ -41,26 +42,30 @@ func crowded(t testing.TB, nodes, services int) *simulate.World {
 func reads(t *testing.T, w *simulate.World, c *api.Command) int64 {
 	var n atomic.Int64
 	dirty := control.NewDirty(w.State.View())
-	dirty.Take(w.Now)
+	plan := func() control.Pass {
+		world := control.World{Followed: state.Everywhere, Focus: dirty.Focus()}
+		pass := control.Plan(w.State.View(), dirty.Take(w.Now), world, w.Now)
+		dirty.Note(pass)
+		return pass
+	}
+	plan()
 	w.State = w.State.View().Metered(&n).Fork()
 	for queue := []*api.Command{c}; len(queue) > 0; queue = queue[1:] {
 		r, err := w.Propose(queue[0])
 		require.NoError(t, err)
-		v := w.State.View()
-		dirty.Changed(v, []state.Change{{Deltas: r.Deltas}})
-		pass := control.Plan(v, dirty.Take(w.Now), control.World{Followed: state.Everywhere}, w.Now)
-		for _, changes := range pass.Changes {
+		dirty.Changed(w.State.View(), []state.Change{{Deltas: r.Deltas}})
+		for _, changes := range plan().Changes {
 			queue = append(queue, &api.Command{Kind: &api.Command_Changes{Changes: changes}})
 		}
 	}
 	return n.Load()
 }
 
-// An event takes the same work, however many services and tasks it doesn't concern.
+// An event takes the same work, however many services and tasks it doesn't concern, also in its own service.
 func TestReadsOfAnEvent(t *testing.T) {
 	var crash, join []int64
-	for _, services := range []int{3, 200} {
-		w := crowded(t, 20, services)
+	for _, size := range []struct{ services, replicas int }{{3, 10}, {200, 10}, {3, 1000}} {
+		w := crowded(t, 5, size.services, int32(size.replicas))
 		task := w.State.View().Task("app/s1.1#1")
 		failed := &api.TaskStatus{TaskId: task.Id, State: api.TaskState_TASK_STATE_FAILED}
 		crash = append(crash, reads(t, w, &api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{
@@ -71,13 +76,13 @@ func TestReadsOfAnEvent(t *testing.T) {
 		join = append(join, reads(t, w, &api.Command{Kind: &api.Command_PutNode{PutNode: node}}))
 	}
 	require.Positive(t, min(crash[0], join[0]))
-	require.Equal(t, crash[0], crash[1], "a task crashes")
-	require.Equal(t, join[0], join[1], "a node joins")
+	require.Equal(t, slices.Min(crash), slices.Max(crash), "a task crashes")
+	require.Equal(t, slices.Min(join), slices.Max(join), "a node joins")
 }
 
 // Steps are found among many, also those that remove services.
 func TestStepsOfALargeRelease(t *testing.T) {
-	w := crowded(t, 2, 40)
+	w := crowded(t, 2, 40, 10)
 	next := simulate.Older(w.State.View().Release("app", 1).Spec)
 	next.Services = next.Services[10:30]
 	_, err := w.Apply(next, "run")
@@ -93,7 +98,7 @@ func TestStepsOfALargeRelease(t *testing.T) {
 // BenchmarkRestore reads the snapshot of 100,000 tasks, as an engine does when it starts.
 func BenchmarkRestore(b *testing.B) {
 	var snapshot bytes.Buffer
-	require.NoError(b, crowded(b, 100, 10_000).State.View().WriteSnapshot(&snapshot))
+	require.NoError(b, crowded(b, 100, 10_000, 10).State.View().WriteSnapshot(&snapshot))
 	for b.Loop() {
 		require.NoError(b, state.New().Restore(bytes.NewReader(snapshot.Bytes())))
 	}

@@ -69,7 +69,8 @@ func (r *Ring) Note(repeats bool, e *api.Event) bool {
 // added drops the oldest events and wakes those who wait for new ones; r.mu is held.
 func (r *Ring) added() {
 	if n := len(r.all) - ringSize; n > 0 {
-		r.all = append([]*api.Event(nil), r.all[n:]...)
+		clear(r.all[:n])
+		r.all = r.all[n:]
 	}
 	close(r.news)
 	r.news = make(chan struct{})

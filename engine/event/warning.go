@@ -73,7 +73,7 @@ func unrenewed(v state.View, now time.Time) (all []*api.Event) {
 
 // ownCertificates reports the certificates that routes have in secrets.
 func (w *Warnings) ownCertificates(v state.View, now time.Time) (all []*api.Event) {
-	for _, svc := range v.Services() {
+	for _, svc := range v.RoutedServices() {
 		for _, r := range svc.Spec.GetRoutes() {
 			if end := w.endOf(v, svc.Stack, r); !end.IsZero() && end.Sub(now) < ownCertificateNotice {
 				e := expiring(r.Host, end, fmt.Sprintf("give secret %q a new one", r.Certificate))

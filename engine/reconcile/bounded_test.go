@@ -24,7 +24,7 @@ func TestWrongCountCanBeCorrected(t *testing.T) {
 		_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{web}}, "scale")
 		return err
 	}
-	const tooMany = "more than the 100000 that one service may have"
+	const tooMany = "more than the 1000000 that one service may have"
 	if err := scale(1_000_000_000); err == nil || !strings.Contains(err.Error(), tooMany) {
 		t.Errorf("a billion: %v", err)
 	}

@@ -18,8 +18,8 @@ import (
 // weigh computes how many serving tasks may be stopped now, and how many more
 // tasks may be started beside the existing ones.
 func (s *service) weigh(slots []*api.Slot) {
-	n := len(slots)
-	out, extra, beside := 0, 0, 0
+	n := len(slots) + s.quiet.all
+	out, extra, beside := s.quiet.out, 0, 0
 	wanted := map[string]bool{}
 	for _, slot := range slots {
 		wanted[slot.Id] = true

@@ -111,8 +111,7 @@ func reason(t *api.Task) string {
 
 // Dependencies returns what a service depends on, and what is missing for its first tasks to start.
 func Dependencies(v state.View, svc *api.Service, now time.Time) []*api.DependencyStatus {
-	s := &service{Plan: &Plan{Changes: &api.Changes{}}, view: v, svc: svc, followed: state.Everywhere, now: now}
-	s.load()
+	s := newService(v, svc, state.Everywhere, now)
 	var all []*api.DependencyStatus
 	for _, d := range svc.Spec.DependsOn {
 		all = append(all, &api.DependencyStatus{

@@ -1,4 +1,18 @@
 package reconcile
 
+import (
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
 // Pairs exports pairs to tests.
 var Pairs = pairs
+
+// AllSlots is like Service, but leaves no slot out.
+func AllSlots(v state.View, svc *api.Service, followed state.Followed, now time.Time) *Plan {
+	s := newService(v, svc, followed, now)
+	s.loadAll()
+	return s.plan()
+}

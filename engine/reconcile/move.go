@@ -73,7 +73,7 @@ func (s *service) move(slots []*api.Slot) {
 
 // calm reports whether each slot has one task that serves, or has ended for good.
 func (s *service) calm(slots []*api.Slot) bool {
-	if len(s.Changes.Create) > 0 || len(s.leaving) > 0 {
+	if len(s.Changes.Create) > 0 || len(s.leaving) > 0 || s.quiet.starting > 0 {
 		return false
 	}
 	for _, slot := range slots {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -26,6 +27,10 @@ type Plan struct {
 	Follows bool
 	// Near has the anchors of the slots, by id, if the service is near another one.
 	Near map[string]Anchor
+	// Tasks has those of all slots but the quiet ones, which have one live task that stays.
+	Tasks []*api.Task
+	// Focus lets the next plan skip slots; it may be nil.
+	Focus *Focus
 }
 
 func (p *Plan) wakeAt(t time.Time) {
@@ -42,11 +47,25 @@ func (p *Plan) stop(t *api.Task, why string) {
 
 func (p *Plan) change(c *api.TaskChange) { p.Changes.Change = append(p.Changes.Change, c) }
 
-// Service returns the plan for svc in the state v at now.
-func Service(v state.View, svc *api.Service, followed state.Followed, now time.Time) *Plan {
-	s := &service{Plan: &Plan{Changes: &api.Changes{}}, view: v, svc: svc, followed: followed, now: now}
-	s.load()
-	stack := v.Stack(svc.Stack)
+// Service returns the plan for svc in the state v at now. focus may be nil; it only saves time.
+func Service(v state.View, svc *api.Service, followed state.Followed, now time.Time, focus *Focus) *Plan {
+	s := newService(v, svc, followed, now)
+	if !s.loadBusy(focus) {
+		s.loadAll()
+	}
+	return s.plan()
+}
+
+func newService(v state.View, svc *api.Service, followed state.Followed, now time.Time) *service {
+	return &service{
+		Plan: &Plan{Changes: &api.Changes{}}, view: v, svc: svc, followed: followed, now: now,
+		slot: map[string]*api.Slot{}, tasks: map[string][]*api.Task{},
+		node: v.NodeFinder(), unfit: map[string]string{}, explains: map[string]bool{},
+	}
+}
+
+func (s *service) plan() *Plan {
+	svc, stack := s.svc, s.view.Stack(s.svc.Stack)
 	switch {
 	case svc.Removed:
 		if gone := s.stopAll("the service was removed"); gone && s.mayComeBack() {
@@ -78,7 +97,8 @@ type service struct {
 	svc       *api.Service
 	followed  state.Followed
 	now       time.Time
-	slotIDs   []string
+	quiet     quietSlots
+	slotIDs   []string // of all other slots
 	slot      map[string]*api.Slot
 	tasks     map[string][]*api.Task // by slot, oldest attempt first
 	node      func(id string) *api.Node
@@ -86,31 +106,13 @@ type service struct {
 	hosts     map[string]bool    // see beside
 	ready     map[string]waiting // what the dependencies lack, see lacks
 	leaving   []leaving
-	spare     int // serving tasks that may be stopped
-	surge     int // tasks that may be started beside others
+	spare     int      // serving tasks that may be stopped
+	surge     int      // tasks that may be started beside others
+	monitored []string // see onProbation
 	turn      *string
 	wished    bool            // a task should move
 	explained []*api.Task     // that have their node and a wait
 	explains  map[string]bool // those whose wait this plan decides
-}
-
-func (s *service) load() {
-	s.slot, s.tasks = map[string]*api.Slot{}, map[string][]*api.Task{}
-	for _, slot := range s.view.SlotsOf(s.svc.Id) {
-		s.slot[slot.Id] = slot
-		s.slotIDs = append(s.slotIDs, slot.Id)
-	}
-	for _, t := range s.view.TasksOf(s.svc.Id) {
-		s.tasks[t.SlotId] = append(s.tasks[t.SlotId], t)
-		s.wished = s.wished || t.Move != "" && state.Live(t)
-		if t.Wait != nil && t.NodeId != "" && state.Wanted(t) {
-			s.explained = append(s.explained, t)
-		}
-	}
-	for _, ts := range s.tasks {
-		sortByAttempt(ts)
-	}
-	s.node, s.unfit, s.explains = s.view.NodeFinder(), map[string]string{}, map[string]bool{}
 }
 
 // stopAll stops every task, after those of services that depend on this one, and reports whether
@@ -146,12 +148,7 @@ func dependsOn(svc *api.Service, name string) bool {
 }
 
 func hasLive(v state.View, service string) bool {
-	for _, t := range v.TasksOf(service) {
-		if state.Live(t) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.TasksOf(service), state.Live)
 }
 
 // mayComeBack reports whether a removed service is restored if the release that removes it fails.

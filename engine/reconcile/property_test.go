@@ -318,7 +318,7 @@ func BenchmarkService10000Slots(b *testing.B) {
 	}
 	b.Run("at rest", func(b *testing.B) {
 		for b.Loop() {
-			reconcile.Service(w.State.View(), w.State.View().Service("app/web"), state.Everywhere, w.Now)
+			reconcile.Service(w.State.View(), w.State.View().Service("app/web"), state.Everywhere, w.Now, nil)
 		}
 	})
 	svc.Task = &api.TaskSpec{Runtime: "docker", Image: "v2"}

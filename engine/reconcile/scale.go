@@ -25,12 +25,12 @@ func (s *service) numbers() []int {
 		case err != nil || slot.Removed:
 		case slot.Group != "":
 			taken[n] = true // by a surge
-		case n >= 1 && strconv.Itoa(n) == slot.Key:
+		case numbered(slot):
 			have = append(have, n)
 			top = max(top, n)
 		}
 	}
-	want := int(s.svc.Spec.Replicas)
+	want := int(s.svc.Spec.Replicas) - s.quiet.all // with quiet slots, there are as many as wanted
 	switch {
 	case top == len(have) && len(have) <= want && len(taken) == 0: // 1 to top
 		have = have[:0]

@@ -260,8 +260,14 @@ func (s *service) onProbation(slot *api.Slot) bool {
 		return false
 	}
 	op := r.Journal[n-1]
-	return op.Kind == api.OpWaitHealthy && op.EndedAt == nil && op.Duration.AsDuration() > 0 &&
-		slices.Contains(op.Slots, slot.Id)
+	if op.Kind != api.OpWaitHealthy || op.EndedAt != nil || op.Duration.AsDuration() <= 0 {
+		return false
+	}
+	if s.monitored == nil {
+		s.monitored = slices.Sorted(slices.Values(op.Slots))
+	}
+	_, is := slices.BinarySearch(s.monitored, slot.Id)
+	return is
 }
 
 // best returns the one of a slot's older tasks that stays until a newer one serves: one that
@@ -359,8 +365,8 @@ func (s *service) explain(t *api.Task, wait *api.Wait) {
 		}
 		wait.Since = old.Since
 	}
-	if i := slices.IndexFunc(s.Changes.Create, func(c *api.Task) bool { return c.Id == t.Id }); i >= 0 {
-		s.Changes.Create[i].Wait = wait
+	if t == last(s.Changes.Create) {
+		t.Wait = wait
 		return
 	}
 	s.change(&api.TaskChange{Id: t.Id, Wait: wait})
@@ -379,10 +385,6 @@ func last(ts []*api.Task) *api.Task {
 		return nil
 	}
 	return ts[len(ts)-1]
-}
-
-func sortByAttempt(ts []*api.Task) {
-	slices.SortFunc(ts, func(a, b *api.Task) int { return cmp.Compare(a.Attempt, b.Attempt) })
 }
 
 func sortChanges(c *api.Changes) {

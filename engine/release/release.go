@@ -230,7 +230,7 @@ func (p *plan) judge(s *api.ReleaseStep) (state, why string) {
 	if s.Action == api.ActionRollout {
 		return api.StepDone, "" // changed back before the rollout started
 	}
-	is := status.Service(p.view, svc, p.now)
+	is := status.Progress(p.view, svc, p.now)
 	switch {
 	case is.MonitoredUntil != nil:
 		p.wake[s.Service] = is.MonitoredUntil.AsTime()
@@ -293,7 +293,7 @@ func (p *plan) restored(s *api.ReleaseStep) (state, why string) {
 		}
 		return api.StepRestored, ""
 	}
-	if s.Action == api.ActionReload && status.Service(p.view, svc, p.now).State == api.ServiceReloading {
+	if s.Action == api.ActionReload && status.Progress(p.view, svc, p.now).State == api.ServiceReloading {
 		return api.StepRestoring, ""
 	}
 	ro := p.view.Rollout(svc.RolloutId)

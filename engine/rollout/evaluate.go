@@ -261,7 +261,7 @@ func (s *step) began(op *api.Op) time.Time {
 // failure returns how a task that this rollout created in the slot has failed since then, or "". A
 // lost node isn't the version's failure.
 func (s *step) failure(slot *api.Slot, since time.Time) string {
-	for _, t := range s.tasks[slot.Id] {
+	for _, t := range s.view.TasksIn(slot.Id) {
 		if t.Version != s.target() || t.RolloutId != s.mark() || t.CreatedAt.AsTime().Before(since) {
 			continue
 		}
@@ -286,7 +286,7 @@ func (s *step) mayComplete() bool {
 // through reports whether the slot's newest task has completed, as expected.
 func (s *step) through(slot string) bool {
 	var newest *api.Task
-	for _, t := range s.tasks[slot] {
+	for _, t := range s.view.TasksIn(slot) {
 		if newest == nil || t.Attempt > newest.Attempt {
 			newest = t
 		}

@@ -20,15 +20,9 @@ func (s *step) fitsElsewhere(t *api.Task) bool {
 		s.svc.Spec.GetPlacement().GetNear() != "" {
 		return false
 	}
-	faulty := map[string]bool{}
-	for _, tasks := range s.tasks {
-		for _, o := range tasks {
-			if o.Version == t.Version && o.Status.GetHostFaultSince() != nil {
-				faulty[o.NodeId] = true
-			}
-		}
-	}
+	_, faults := s.view.FailuresByNode(s.svc.Id, t.Version)
 	return slices.ContainsFunc(s.view.Nodes(), func(n *api.Node) bool {
-		return !faulty[n.Id] && n.Status == api.NodeUp && n.Availability == api.NodeActive && spec.Fits(s.svc.Spec, n)
+		return faults[n.Id] == 0 && n.Status == api.NodeUp && n.Availability == api.NodeActive &&
+			spec.Fits(s.svc.Spec, n)
 	})
 }

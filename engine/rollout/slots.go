@@ -112,7 +112,7 @@ func gone(slot *api.Slot) *api.Slot {
 func (s *step) freeKeys(n int) []string {
 	taken := map[string]bool{}
 	for _, slot := range s.view.SlotsOf(s.svc.Id) {
-		taken[slot.Key] = !slot.Removed || slices.ContainsFunc(s.tasks[slot.Id], state.Live)
+		taken[slot.Key] = !slot.Removed || slices.ContainsFunc(s.view.TasksIn(slot.Id), state.Live)
 	}
 	var keys []string
 	if s.svc.Spec.Mode == api.ModeGlobal {
@@ -171,7 +171,7 @@ func (s *step) adopt(op *api.Op) {
 				}
 				return -1
 			}
-			return slices.Index(s.slots, b) - slices.Index(s.slots, a)
+			return state.CompareSlots(b.Key, a.Key)
 		})
 		surplus := len(s.slots) + len(group) - int(s.svc.Spec.Replicas)
 		old = old[:max(min(surplus, len(old)), 0)]
@@ -200,7 +200,7 @@ func (s *step) pin(op *api.Op) {
 	for _, slot := range s.slots {
 		op.Slots = append(op.Slots, slot.Id)
 		node := ""
-		for _, t := range s.tasks[slot.Id] {
+		for _, t := range s.view.TasksIn(slot.Id) {
 			if state.Live(t) && t.NodeId != "" {
 				node = t.NodeId
 			}

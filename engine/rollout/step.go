@@ -34,7 +34,10 @@ func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.Ro
 		view: v, r: r, svc: svc, world: w, now: now,
 		out: &api.RolloutAdvance{Id: r.Id, Generation: r.Generation, Seq: uint64(len(r.Journal))},
 	}
-	s.load()
+	// Most events come while a batch is awaited, which takes no other slots.
+	if kind := s.open().GetKind(); kind != api.OpWaitHealthy && kind != api.OpPause && kind != api.OpWaitSignal {
+		s.load()
+	}
 	if r.Deadline != nil && !now.Before(r.Deadline.AsTime()) {
 		s.expire()
 		return s.out, time.Time{}
@@ -49,6 +52,7 @@ func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.Ro
 		}
 		s.countFailures(s.out.End)
 	}
+	s.load()
 	op, err := s.next(s.journal())
 	switch {
 	case errors.Is(err, ErrPending):
@@ -92,19 +96,23 @@ func held(v state.View, r *api.Rollout) bool {
 }
 
 type step struct {
-	view  state.View
-	r     *api.Rollout
-	svc   *api.Service
-	world World
-	slots []*api.Slot            // the service's, in order
-	surge []*api.Slot            // slots of this rollout's surges
-	tasks map[string][]*api.Task // by slot
-	now   time.Time
-	hours map[string]*hours.Hours // of ops, by their text; nil: they are invalid
-	out   *api.RolloutAdvance
+	view   state.View
+	r      *api.Rollout
+	svc    *api.Service
+	world  World
+	slots  []*api.Slot // the service's, in order
+	surge  []*api.Slot // slots of this rollout's surges
+	loaded bool        // slots and surge are set
+	now    time.Time
+	hours  map[string]*hours.Hours // of ops, by their text; nil: they are invalid
+	out    *api.RolloutAdvance
 }
 
 func (s *step) load() {
+	if s.loaded {
+		return
+	}
+	s.loaded = true
 	for _, slot := range s.view.SlotsOf(s.svc.Id) {
 		switch {
 		case slot.Removed:
@@ -117,10 +125,6 @@ func (s *step) load() {
 	}
 	state.SortSlots(s.slots)
 	state.SortSlots(s.surge)
-	s.tasks = map[string][]*api.Task{}
-	for _, t := range s.view.TasksOf(s.svc.Id) {
-		s.tasks[t.SlotId] = append(s.tasks[t.SlotId], t)
-	}
 }
 
 func (s *step) open() *api.Op {
@@ -336,7 +340,7 @@ func (s *step) fail(op *api.Op) {
 // task returns the slot's newest task of a version that is live and not being stopped, or nil.
 func (s *step) task(slot, version string) *api.Task {
 	var newest *api.Task
-	for _, t := range s.tasks[slot] {
+	for _, t := range s.view.TasksIn(slot) {
 		if t.Version == version && state.Wanted(t) && (newest == nil || t.Attempt > newest.Attempt) {
 			newest = t
 		}

@@ -120,6 +120,19 @@ func (db *DB) Count(c *Count, key string) int {
 	return n
 }
 
+// Counts returns the counts whose keys start with prefix, by the rest of their keys. None is 0.
+func (db *DB) Counts(c *Count, prefix string) map[string]int {
+	all := map[string]int{}
+	db.trees[c.tree].Ascend(prefix, func(key string, n any) bool {
+		rest, ok := strings.CutPrefix(key, prefix)
+		if ok {
+			all[rest] = db.read(n).(int)
+		}
+		return ok
+	})
+	return all
+}
+
 // Prefix returns the rows whose ids start with prefix, by id. A transaction must not write during the iteration.
 func (db *DB) Prefix(t *Table, prefix string) iter.Seq[any] { return db.scan(t.tree, prefix) }
 

@@ -91,7 +91,8 @@ func TestAgainstAMap(t *testing.T) {
 			}
 		}
 		if !slices.Equal(slices.Collect(w.db.Prefix(table, key)), prefixed) || w.db.Len(table) != len(w.rows) ||
-			!slices.Equal(slices.Collect(w.db.Find(byTag, key)), tagged) || w.db.Count(byTags, key) != count {
+			!slices.Equal(slices.Collect(w.db.Find(byTag, key)), tagged) || w.db.Count(byTags, key) != count ||
+			w.db.Counts(byTags, key[:1])[key[1:]] != count {
 			t.Errorf("DB %d differs for %q", i, key)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"iter"
+	"maps"
 	"slices"
 
 	"orch/engine/api"
@@ -14,9 +15,11 @@ import (
 // Cluster is the nodes and what runs on them. state.View implements it.
 type Cluster interface {
 	Nodes() []*api.Node
+	// TasksOf may leave out slots that have one live task and no request.
 	TasksOf(service string) []*api.Task
 	TasksOn(node string) []*api.Task
-	LiveOn(node string) int
+	LiveByNode(service string) map[string]int
+	FailuresByNode(service, version string) (failures, hostFaults map[string]int)
 	Version(service, hash string) *api.Version // nil: unknown, takes no room
 }
 
@@ -55,9 +58,8 @@ type placer struct {
 	// influence placement.
 	perService map[string]map[string]int
 	perSlot    map[string]map[string]int
-	failures   map[string]map[string]int
-	faults     map[string]map[string]int // tasks that a node's host kept from starting
-	paths      map[string][][]string     // see domains; by spread keys, then as nodes
+	failures   map[[2]string]failures // by service and version
+	paths      map[string][][]string  // see domains; by spread keys, then as nodes
 }
 
 func newPlacer(cluster Cluster) *placer {
@@ -65,10 +67,12 @@ func newPlacer(cluster Cluster) *placer {
 	p := &placer{
 		cluster: cluster, byID: make(map[string]*candidate, len(nodes)), newest: map[string]*api.Task{},
 		perService: map[string]map[string]int{}, perSlot: map[string]map[string]int{},
-		failures: map[string]map[string]int{}, faults: map[string]map[string]int{},
+		failures: map[[2]string]failures{},
 	}
-	for _, n := range nodes {
-		c := &candidate{Node: n, alone: len(nodes) == 1, total: cluster.LiveOn(n.Id)}
+	live, all := cluster.LiveByNode(""), make([]candidate, len(nodes))
+	for i, n := range nodes {
+		c := &all[i]
+		c.Node, c.alone, c.total = n, len(nodes) == 1, live[n.Id]
 		p.nodes = append(p.nodes, c)
 		p.byID[n.Id] = c
 	}
@@ -85,7 +89,8 @@ func (p *placer) countService(id string) {
 	if p.perService[id] != nil {
 		return
 	}
-	p.perService[id], p.perSlot[id] = map[string]int{}, map[string]int{}
+	p.perService[id] = p.cluster.LiveByNode(id)
+	p.perSlot[id] = maps.Clone(p.perService[id])
 	tasks := p.cluster.TasksOf(id)
 	for _, t := range tasks {
 		if n := p.newest[t.SlotId]; state.Live(t) && (n == nil || t.Attempt > n.Attempt) {
@@ -93,22 +98,23 @@ func (p *placer) countService(id string) {
 		}
 	}
 	for _, t := range tasks {
-		if p.byID[t.NodeId] == nil {
-			continue
-		}
-		if t.Status.GetHostFaultSince() != nil {
-			count(p.faults, id+"@"+t.Version, t.NodeId)
-		}
-		if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {
-			count(p.failures, id+"@"+t.Version, t.NodeId)
-		}
-		if state.Live(t) {
-			count(p.perService, id, t.NodeId)
-		}
-		if p.newest[t.SlotId] == t {
-			count(p.perSlot, id, t.NodeId)
+		if state.Live(t) && t.NodeId != "" && p.newest[t.SlotId] != t {
+			p.perSlot[id][t.NodeId]--
 		}
 	}
+}
+
+// failures counts the tasks of a version that have failed, and those that their host kept from starting, by node.
+type failures struct{ own, host map[string]int }
+
+func (p *placer) failuresOf(r Request) failures {
+	key := [2]string{r.Service.Id, r.Task.Version}
+	f, known := p.failures[key]
+	if !known {
+		f.own, f.host = p.cluster.FailuresByNode(r.Service.Id, r.Task.Version)
+		p.failures[key] = f
+	}
+	return f
 }
 
 func count(m map[string]map[string]int, key, node string) {

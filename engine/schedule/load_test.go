@@ -33,8 +33,23 @@ func (l listed) TasksOn(id string) []*api.Task {
 	return l.where(func(t *api.Task) bool { return t.NodeId == id })
 }
 
-func (l listed) LiveOn(id string) int {
-	return len(l.where(func(t *api.Task) bool { return t.NodeId == id && state.Live(t) }))
+func (l listed) count(is func(*api.Task) bool) map[string]int {
+	all := map[string]int{}
+	for _, t := range l.where(is) {
+		all[t.NodeId]++
+	}
+	delete(all, "")
+	return all
+}
+
+func (l listed) LiveByNode(id string) map[string]int {
+	return l.count(func(t *api.Task) bool { return (id == "" || t.ServiceId == id) && state.Live(t) })
+}
+
+func (l listed) FailuresByNode(id, version string) (failures, hostFaults map[string]int) {
+	l.tasks = l.where(func(t *api.Task) bool { return t.ServiceId == id && t.Version == version })
+	return l.count(func(t *api.Task) bool { return t.Status.GetState() == api.TaskState_TASK_STATE_FAILED }),
+		l.count(func(t *api.Task) bool { return t.Status.GetHostFaultSince() != nil })
 }
 
 func (l listed) Version(service, hash string) *api.Version {

@@ -95,8 +95,8 @@ const badNode = 3
 
 // fails reports whether the version has failed too often on a node.
 func (p *placer) fails(r Request, c *candidate) bool {
-	version := r.Service.Id + "@" + r.Task.Version
-	return p.failures[version][c.Id] >= badNode || p.faults[version][c.Id] > 0
+	f := p.failuresOf(r)
+	return f.own[c.Id] >= badNode || f.host[c.Id] > 0
 }
 
 // group places requests that are alike.
@@ -110,7 +110,7 @@ func (p *placer) group(requests []Request, out []Decision) {
 	for c := range p.candidates(first, func() bool { return unused >= len(requests) }) {
 		p.prepare(c, first)
 		why := explain(filters, c)
-		if why == "" && first.Elsewhere && p.faults[first.Service.Id+"@"+first.Task.Version][c.Id] > 0 {
+		if why == "" && first.Elsewhere && p.failuresOf(first).host[c.Id] > 0 {
 			why = "can't start it|can't start it"
 		}
 		if why != "" {

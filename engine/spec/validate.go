@@ -103,7 +103,7 @@ func (v *validator) oneOf(origin, kind, name, field, value string, allowed ...st
 
 // MaxTasks is how many slots one service or job may have. Each costs memory on every engine,
 // whether a node has room for it or not.
-const MaxTasks = 100_000
+const MaxTasks = 1_000_000
 
 func (v *validator) count(s *api.ServiceSpec, what string, n int32) {
 	switch {

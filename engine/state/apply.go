@@ -16,6 +16,7 @@ type writer struct {
 	set     uint32 // the entry's command set
 	release uint64
 	full    map[string]string // why a version can't be attached, see attach
+	strings interner
 }
 
 func (w *writer) put(table *rows.Table, row any)    { w.txn.Put(table, row) }

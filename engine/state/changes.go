@@ -75,8 +75,14 @@ func (w *writer) create(t *api.Task) {
 	}
 	slot = proto.CloneOf(slot)
 	slot.Attempts++
+	w.strings.row(slot)
 	w.put(slotTable, slot)
 	t = shallow(t)
+	w.strings.row(t)
+	t.SlotId = slot.Id
+	if n := w.Node(t.NodeId); n != nil {
+		t.NodeId = n.Id // an entry rarely has a node twice
+	}
 	t.CreatedAt = w.now
 	t.Revision, _ = w.Revision(w.Service(t.ServiceId), t.Version)
 	if full := w.attach(t); full != "" {

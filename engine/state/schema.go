@@ -42,19 +42,27 @@ var (
 	servicesByMode     = rows.NewIndex(schema, serviceTable, one(modeOf))
 	servicesByAddress  = rows.NewIndex(schema, serviceTable, addressesOf)
 	servicesByNeed     = rows.NewIndex(schema, serviceTable, Needs)
+	servicesByFeature  = rows.NewIndex(schema, serviceTable, featuresOf)
 	tasksByNode        = rows.NewIndex(schema, taskTable, one((*api.Task).GetNodeId))
 	tasksByAddress     = rows.NewIndex(schema, taskTable, addressesOf)
 
 	rolloutsByOutcome = rows.NewIndex(schema, rolloutTable, func(r *api.Rollout) []string {
 		return []string{r.Outcome}
 	})
-	liveTasksByNode = rows.NewCount(schema, taskTable, func(t *api.Task) string {
-		if !Live(t) {
-			return ""
-		}
-		return t.NodeId
-	})
 )
+
+// The keys of servicesByFeature.
+const withRoutes, withAlerts = "routes", "alerts"
+
+func featuresOf(s *api.Service) (all []string) {
+	if len(s.Spec.GetRoutes()) > 0 {
+		all = append(all, withRoutes)
+	}
+	if len(s.Spec.GetAlerts())+len(s.Alerts) > 0 {
+		all = append(all, withAlerts)
+	}
+	return all
+}
 
 func modeOf(s *api.Service) string { return s.Spec.GetMode() }
 

@@ -76,7 +76,7 @@ func (s *State) Restore(from io.Reader) error {
 	if header.Format != snapshotFormat {
 		return fmt.Errorf("the snapshot has format %d; this engine reads %d", header.Format, snapshotFormat)
 	}
-	txn := schema.Empty().Begin()
+	txn, shared := schema.Empty().Begin(), interner{}
 	for {
 		rec := &api.Record{}
 		if err := in.message(&buf, rec); err != nil {
@@ -89,6 +89,7 @@ func (s *State) Restore(from io.Reader) error {
 		if table.ID(row) == "" {
 			return errors.New("the snapshot is corrupt: a row has no id")
 		}
+		shared.row(row)
 		txn.Load(table, row)
 	}
 	want := sum.Sum(nil)

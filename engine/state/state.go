@@ -55,7 +55,7 @@ func (s *State) Apply(index uint64, c *api.Command) Result {
 			index, c.GetVersion(), CommandSet))
 	}
 	txn := s.db.Begin()
-	w := &writer{View: View{txn.DB, index}, txn: txn, now: c.Time, set: c.Version}
+	w := &writer{View: View{txn.DB, index}, txn: txn, now: c.Time, set: c.Version, strings: interner{}}
 	if err := w.command(c); err != nil {
 		return s.refuse(index, err)
 	}

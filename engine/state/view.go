@@ -95,6 +95,16 @@ func (v View) GlobalServices() []*api.Service {
 	return find[*api.Service](v, servicesByMode, api.ModeGlobal)
 }
 
+// RoutedServices returns the services that have routes.
+func (v View) RoutedServices() []*api.Service {
+	return find[*api.Service](v, servicesByFeature, withRoutes)
+}
+
+// AlertingServices returns the services with alerts that are declared or raised.
+func (v View) AlertingServices() []*api.Service {
+	return find[*api.Service](v, servicesByFeature, withAlerts)
+}
+
 // Needs returns the ids of the services that one depends on or runs near, in any stack.
 func Needs(svc *api.Service) (ids []string) {
 	for _, name := range spec.Needs(svc.GetSpec()) {
@@ -140,9 +150,6 @@ func (v View) TasksOf(service string) []*api.Task {
 func (v View) TasksOn(node string) []*api.Task {
 	return find[*api.Task](v, tasksByNode, node)
 }
-
-// LiveOn returns the number of a node's tasks that haven't ended.
-func (v View) LiveOn(node string) int { return v.db.Count(liveTasksByNode, node) }
 
 // OpenRollouts returns the rollouts that are in progress.
 func (v View) OpenRollouts() []*api.Rollout { return find[*api.Rollout](v, rolloutsByOutcome, "") }

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"orch/engine/api"
@@ -17,11 +18,16 @@ const crashLoop = 5
 
 // count sums up the slots of the service.
 func (s *summary) count() {
-	slots := s.view.SlotsOf(s.svc.Id)
-	for _, slot := range slots {
+	type filled struct {
+		slot  *api.Slot
+		tasks []*api.Task
+	}
+	byLength := map[int][]filled{} // of the key: that gives the order of state.SortSlots
+	for slot, tasks := range s.view.SlotTasks(s.svc.Id) {
 		if !slot.Removed && slot.Group == "" {
 			s.Want++
 		}
+		byLength[len(slot.Key)] = append(byLength[len(slot.Key)], filled{slot, tasks})
 	}
 	switch s.svc.Spec.Mode {
 	case api.ModeReplicated:
@@ -32,15 +38,10 @@ func (s *summary) count() {
 	case api.ModeJob:
 		s.Want = max(s.svc.Spec.Job.GetCompletions(), 1)
 	}
-	tasks := map[string][]*api.Task{}
-	for _, t := range s.view.TasksOf(s.svc.Id) {
-		tasks[t.SlotId] = append(tasks[t.SlotId], t)
-	}
-	state.SortSlots(slots)
-	for _, slot := range slots {
-		ts := tasks[slot.Id]
-		slices.SortFunc(ts, func(a, b *api.Task) int { return cmp.Compare(a.Attempt, b.Attempt) })
-		s.slot(slot, ts)
+	for _, n := range slices.Sorted(maps.Keys(byLength)) {
+		for _, f := range byLength[n] {
+			s.slot(f.slot, f.tasks)
+		}
 	}
 	if s.svc.Spec.Mode != api.ModeJob {
 		s.Ready += int32(s.completed)

@@ -59,7 +59,20 @@ func acts(r *api.Release, service string, ro *api.Rollout) bool {
 
 // Service returns the status of a service.
 func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
-	s := summary{view: v, svc: svc, now: now, ServiceStatus: &api.ServiceStatus{
+	s := summarize(v, svc, now)
+	if !s.unpublished {
+		s.Warning = cmp.Or(s.raised(), s.mixed(), s.unkept())
+	}
+	return s.ServiceStatus
+}
+
+// Progress is like Service, but doesn't look for warnings.
+func Progress(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
+	return summarize(v, svc, now).ServiceStatus
+}
+
+func summarize(v state.View, svc *api.Service, now time.Time) *summary {
+	s := &summary{view: v, svc: svc, now: now, ServiceStatus: &api.ServiceStatus{
 		Name: svc.Name, Mode: svc.Spec.Mode, Version: svc.Version, Release: svc.Release,
 		Image: svc.Spec.GetTask().GetImage(), Runtime: svc.Spec.GetTask().GetRuntime(), Since: svc.UpdatedAt,
 	}}
@@ -78,9 +91,9 @@ func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	s.count()
 	s.judge()
 	closed, everywhere := s.closed()
-	s.Warning = cmp.Or(closed, s.raised(), s.mixed(), s.unkept())
+	s.Warning, s.unpublished = closed, closed != ""
 	s.monitor(closed, everywhere)
-	return s.ServiceStatus
+	return s
 }
 
 // summary is the status of a service while it is being computed.
@@ -93,6 +106,7 @@ type summary struct {
 	node    func(id string) *api.Node
 	lost    bool // it has tasks on nodes that are down
 
+	unpublished   bool // nodes cannot listen on one of its ports
 	live, settled int
 	completed     int
 	gaveUp        string

@@ -82,9 +82,7 @@ func (s *summary) mixed() string {
 		if id == "" || n == nil || t.Version != s.svc.Version || !state.Live(t) {
 			continue
 		}
-		if !slices.Contains(on[id], n.Name) {
-			on[id] = append(on[id], n.Name)
-		}
+		on[id] = append(on[id], n.Name)
 		// An image has a different id for each architecture.
 		a := n.GetFacts().GetArch()
 		differ = differ || arch[a] != "" && arch[a] != id
@@ -96,7 +94,7 @@ func (s *summary) mixed() string {
 	var all []string
 	for id, nodes := range on {
 		slices.Sort(nodes)
-		all = append(all, id+" on "+strings.Join(nodes, ", "))
+		all = append(all, id+" on "+strings.Join(slices.Compact(nodes), ", "))
 	}
 	slices.Sort(all)
 	return fmt.Sprintf("its tasks run different images named %s: %s; push it to a registry, or load the same one "+

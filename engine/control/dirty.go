@@ -1,0 +1,216 @@
+package control
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/reconcile"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// dirty is the set of services to plan for, and when.
+type dirty struct {
+	services map[string]bool
+	wake     map[string]time.Time
+	unplaced map[string]bool
+	follows  map[string]bool
+	followed state.Followed // when those were last marked
+	focus    map[string]*reconcile.Focus
+}
+
+func newDirty(v state.View) *dirty {
+	d := &dirty{
+		services: map[string]bool{}, wake: map[string]time.Time{}, unplaced: map[string]bool{},
+		follows: map[string]bool{},
+	}
+	d.everything(v)
+	return d
+}
+
+// idle is how long the loop sleeps at most, and a millisecond more for each task. It then plans for all services, in
+// case a change was missed.
+const idle = 30 * time.Second
+
+func (d *dirty) everything(v state.View) {
+	d.focus = map[string]*reconcile.Focus{}
+	for _, s := range v.Services() {
+		d.services[s.Id] = true
+	}
+}
+
+func (d *dirty) take(now time.Time) []string {
+	for id, at := range d.wake {
+		if !now.Before(at) {
+			d.services[id] = true
+			delete(d.wake, id)
+		}
+	}
+	ids := make([]string, 0, len(d.services))
+	for id := range d.services {
+		ids = append(ids, id)
+	}
+	d.services = map[string]bool{} // a cleared map takes as long to range over as when it was full
+	slices.Sort(ids)
+	for _, id := range ids {
+		delete(d.wake, id)
+		delete(d.unplaced, id)
+		delete(d.follows, id)
+	}
+	return ids
+}
+
+func (d *dirty) note(p Pass) {
+	for id, at := range p.Wake {
+		d.wake[id] = at
+	}
+	for id, f := range p.Focus {
+		if d.focus[id] = f; f == nil {
+			delete(d.focus, id)
+		}
+	}
+	for _, id := range p.Unplaced {
+		d.unplaced[id] = true
+	}
+	for _, id := range p.Follows {
+		d.follows[id] = true
+	}
+}
+
+// follow marks the services that wait for nodes to apply the endpoint table, if the nodes have made progress.
+func (d *dirty) follow(f state.Followed) {
+	if f.Applied == d.followed.Applied && maps.Equal(f.InFlight, d.followed.InFlight) {
+		return
+	}
+	d.followed = f
+	for id := range d.follows {
+		d.services[id] = true
+	}
+}
+
+func (d *dirty) sleep(v state.View, now time.Time) time.Duration {
+	_, tasks := v.Size()
+	next := now.Add(idle + time.Duration(tasks)*time.Millisecond)
+	for _, at := range d.wake {
+		if at.Before(next) {
+			next = at
+		}
+	}
+	return max(next.Sub(now), 0)
+}
+
+// changed marks the services that deltas concern: their own, those that depend on them, and, if
+// nodes or free room changed, those with unplaced tasks.
+func (d *dirty) changed(v state.View, changes []state.Change) {
+	touched := map[string]bool{} // services whose neighbours are marked, too
+	room, nodes := false, false
+	for _, c := range changes {
+		for _, delta := range c.Deltas {
+			row := delta.After
+			if row == nil {
+				row = delta.Before
+			}
+			switch r := row.(type) {
+			case *api.Task:
+				d.services[r.ServiceId] = true
+				touched[r.ServiceId] = true
+				d.focus[r.ServiceId].Touch(r.SlotId)
+				room = room || delta.After == nil || !state.Live(r)
+			case *api.Slot:
+				d.services[r.ServiceId] = true
+				touched[r.ServiceId] = true
+				was, _ := delta.Before.(*api.Slot)
+				if d.focus[r.ServiceId].Touch(r.Id); delta.After == nil || reconcile.Regroups(was, r) {
+					delete(d.focus, r.ServiceId)
+				}
+				// Others may want its volume, see inherit.
+				room = room || delta.After == nil || was.GetNodeId() != r.NodeId || was.GetVersion() != r.Version
+			case *api.Rollout:
+				d.services[r.ServiceId] = true
+			case *api.Service:
+				d.services[r.Id] = true
+				touched[r.Id] = true
+				was, _ := delta.Before.(*api.Service)
+				room = room || len(was.GetAddresses()) > 0 && delta.After == nil // it frees addresses
+				if was != nil && was.Run != r.Run {
+					d.waiting(v)
+				}
+			case *api.Release:
+				d.release(delta.Before, r)
+			case *api.Stack:
+				for _, s := range v.ServicesOf(r.Name) {
+					d.services[s.Id] = true
+					touched[s.Id] = true
+				}
+			case *api.Node:
+				nodes, room = true, true
+				for _, t := range v.TasksOn(r.Id) {
+					d.services[t.ServiceId], touched[t.ServiceId] = true, true
+					d.focus[t.ServiceId].Touch(t.SlotId)
+				}
+			}
+		}
+	}
+	if nodes {
+		d.anyNode(v, touched)
+	}
+	d.neighbours(v, touched)
+	if room {
+		for id := range d.unplaced {
+			d.services[id] = true
+		}
+	}
+}
+
+// release marks the services whose steps in a release have changed, or all of its services when it
+// has ended or is rolled back.
+func (d *dirty) release(before any, r *api.Release) {
+	was, _ := before.(*api.Release)
+	all := was != nil && (was.Phase != r.Phase || was.Outcome != r.Outcome)
+	for i, s := range r.Steps {
+		if !all && i < len(was.GetSteps()) && was.Steps[i] == s {
+			continue // as most
+		}
+		if all || state.Step(was, s.Service).GetState() != s.State {
+			d.services[spec.ServiceID(r.Stack, s.Service)] = true
+		}
+	}
+}
+
+// waiting marks the services with rollouts, which may wait for a job or a node.
+func (d *dirty) waiting(v state.View) {
+	for _, r := range v.OpenRollouts() {
+		d.services[r.ServiceId] = true
+	}
+}
+
+// neighbours marks the services that depend on the changed ones or run near them, and, as services stop in reverse
+// order, those that the changed ones depend on.
+func (d *dirty) neighbours(v state.View, changed map[string]bool) {
+	for id := range changed {
+		for _, svc := range v.Needing(id) {
+			d.services[svc.Id] = true
+		}
+		for _, on := range state.Needs(v.Service(id)) {
+			d.services[on] = true
+		}
+	}
+}
+
+// anyNode marks the services that depend on nodes without their tasks: global ones, and those that are being judged,
+// for which it matters where ports are open and whether another host is left to try.
+func (d *dirty) anyNode(v state.View, touched map[string]bool) {
+	for _, svc := range v.GlobalServices() {
+		d.services[svc.Id], touched[svc.Id] = true, true
+	}
+	d.waiting(v)
+	for _, st := range v.Stacks() {
+		for _, step := range v.Underway(st.Name).GetSteps() {
+			if step.State == api.StepBegun {
+				d.services[spec.ServiceID(st.Name, step.Service)] = true
+			}
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package reconcile
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// Most slots of a replicated service are quiet: they have one task, which stays as it is. A plan only counts them.
+// Those whose task is in rotation needn't even be read again until they change.
+
+// quietSlots counts the slots that a plan leaves out.
+type quietSlots struct {
+	all      int
+	out      int // whose tasks are not in rotation
+	starting int // of these, whose tasks don't serve
+}
+
+// Focus names the slots that the next plan of a service has to read. Its owner must call Touch for each slot whose row,
+// tasks or tasks' nodes change, and drop it when Regroups says so.
+type Focus struct {
+	slots   []string
+	svc     *api.Service // it is void when this row or the next one changes
+	rollout *api.Rollout
+	epoch   uint64 // the newest one of the tasks in other slots
+}
+
+// Touch adds a slot by its id. A nil Focus stays nil.
+func (f *Focus) Touch(slot string) {
+	if f == nil || f.svc == nil {
+		return
+	}
+	if f.slots = append(f.slots, slot); len(f.slots) > max(16, int(f.svc.Spec.Replicas)/4) {
+		*f = Focus{} // reading all in order is faster
+	}
+}
+
+// Regroups reports whether a change of a slot's row changes which slots a service has. Either row may be nil.
+func Regroups(before, after *api.Slot) bool { return numbered(before) != numbered(after) }
+
+// numbered reports whether a slot counts as one of a service's replicas.
+func numbered(slot *api.Slot) bool {
+	if slot == nil || slot.Removed || slot.Group != "" {
+		return false
+	}
+	_, err := strconv.Atoi(slot.Key)
+	return err == nil && slot.Key[0] > '0'
+}
+
+// read returns the slots like View.SlotTasks.
+func (f *Focus) read(v state.View) iter.Seq2[*api.Slot, []*api.Task] {
+	return func(yield func(*api.Slot, []*api.Task) bool) {
+		for _, id := range slices.Compact(slices.Sorted(slices.Values(f.slots))) {
+			if slot := v.Slot(id); slot != nil && !yield(slot, v.TasksIn(id)) {
+				return
+			}
+		}
+	}
+}
+
+func (s *service) loadAll() {
+	for slot, tasks := range s.view.SlotTasks(s.svc.Id) {
+		s.load(slot, tasks)
+	}
+}
+
+func (s *service) load(slot *api.Slot, tasks []*api.Task) {
+	s.slot[slot.Id], s.tasks[slot.Id] = slot, tasks
+	s.slotIDs, s.Tasks = append(s.slotIDs, slot.Id), append(s.Tasks, tasks...)
+	for _, t := range tasks {
+		s.wished = s.wished || t.Move != "" && state.Live(t)
+		if t.Wait != nil && t.NodeId != "" && state.Wanted(t) {
+			s.explained = append(s.explained, t)
+		}
+	}
+}
+
+// loadBusy loads the slots that aren't quiet. It loads none, and returns false, unless the service is replicated, runs,
+// follows no other, and has as many slots as it wants.
+func (s *service) loadBusy(f *Focus) bool {
+	if s.svc.Spec.Mode != api.ModeReplicated || s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() ||
+		s.svc.Spec.GetPlacement().GetNear() != "" {
+		return false
+	}
+	next := &Focus{svc: s.svc, rollout: s.view.Rollout(s.svc.RolloutId)}
+	slots := s.view.SlotTasks(s.svc.Id)
+	focused := f != nil && f.svc == next.svc && f.rollout == next.rollout && f.epoch <= s.followed.Applied
+	if focused {
+		slots, next.epoch = f.read(s.view), f.epoch
+	}
+	var busy []*api.Slot
+	var theirs [][]*api.Task
+	quiet, have, quietTask := quietSlots{all: int(s.svc.Spec.Replicas)}, 0, s.quietTasks()
+	for slot, tasks := range slots {
+		var t *api.Task
+		if numbered(slot) {
+			if have, t = have+1, quietTask(slot, tasks); t == nil {
+				quiet.all--
+			}
+		}
+		switch {
+		case slot.Removed && len(tasks) == 0:
+			continue
+		case t == nil:
+			busy, theirs = append(busy, slot), append(theirs, tasks)
+		case !state.Ready(t):
+			quiet.out, quiet.starting = quiet.out+1, quiet.starting+1
+		case t.Epoch > s.followed.Applied:
+			quiet.out++
+		default:
+			next.epoch = max(next.epoch, t.Epoch)
+			continue
+		}
+		next.Touch(slot.Id)
+	}
+	if !focused && have != int(s.svc.Spec.Replicas) {
+		return false
+	}
+	for i, slot := range busy {
+		s.load(slot, theirs[i])
+	}
+	s.quiet, s.Focus, s.Follows = quiet, next, len(busy) > 0 && quiet.out > quiet.starting
+	return true
+}
+
+// quietTasks returns a function that returns the live task of a slot if the slot is quiet, or nil.
+func (s *service) quietTasks() func(*api.Slot, []*api.Task) *api.Task {
+	settled, kept, suits := s.view.Settled(s.svc), s.kept(), map[string]bool{}
+	return func(slot *api.Slot, tasks []*api.Task) *api.Task {
+		t := last(tasks)
+		if !state.Wanted(t) || len(tasks) > kept+1 || slices.ContainsFunc(tasks[:len(tasks)-1], state.Live) ||
+			!belongs(t, slot) || settled && slot.Version != s.svc.Version ||
+			t.Move != "" || t.Hold || t.Wait != nil || t.Unreachable || t.Status.GetHostFaultSince() != nil {
+			return nil
+		}
+		ok, known := suits[t.NodeId]
+		if !known {
+			n := s.view.Node(t.NodeId)
+			ok = n != nil && n.Status != api.NodeDown && !s.drained(n) && spec.Fits(s.svc.Spec, n)
+			suits[t.NodeId] = ok
+		}
+		if !ok {
+			return nil
+		}
+		return t
+	}
+}

@@ -1,0 +1,45 @@
+package state
+
+import (
+	"orch/engine/api"
+	"orch/engine/rows"
+)
+
+// Counts of tasks, so that placement needn't read them.
+var (
+	liveTasksByNode    = countByNode(Live, func(*api.Task) string { return "" })
+	liveTasksByService = countByNode(Live, (*api.Task).GetServiceId)
+
+	failuresByVersion = countByNode(func(t *api.Task) bool {
+		return t.Status.GetState() == api.TaskState_TASK_STATE_FAILED
+	}, versionOf)
+	hostFaultsByVersion = countByNode(func(t *api.Task) bool { return t.Status.GetHostFaultSince() != nil }, versionOf)
+)
+
+func versionOf(t *api.Task) string { return VersionID(t.ServiceId, t.Version) }
+
+// countByNode declares a count of some tasks by a group and their node.
+func countByNode(counts func(*api.Task) bool, group func(*api.Task) string) *rows.Count {
+	return rows.NewCount(schema, taskTable, func(t *api.Task) string {
+		if t.NodeId == "" || !counts(t) {
+			return ""
+		}
+		return group(t) + " " + t.NodeId
+	})
+}
+
+// LiveByNode returns the numbers of a service's tasks that haven't ended, by node id; for "", of all services. The
+// caller may change the map.
+func (v View) LiveByNode(service string) map[string]int {
+	if service == "" {
+		return v.db.Counts(liveTasksByNode, " ")
+	}
+	return v.db.Counts(liveTasksByService, service+" ")
+}
+
+// FailuresByNode returns the numbers of a version's kept tasks that have failed, and of those that their host has kept
+// from starting, by node id.
+func (v View) FailuresByNode(service, version string) (failures, hostFaults map[string]int) {
+	prefix := VersionID(service, version) + " "
+	return v.db.Counts(failuresByVersion, prefix), v.db.Counts(hostFaultsByVersion, prefix)
+}
