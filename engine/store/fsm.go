@@ -17,16 +17,22 @@ type fsm struct{ s *Store }
 func (f *fsm) Apply(l *raft.Log) any {
 	c := &api.Command{}
 	if err := proto.Unmarshal(l.Data, c); err != nil {
-		return state.Result{Err: fmt.Errorf("log entry %d is invalid: %w", l.Index, err)}
+		return &state.Result{Err: fmt.Errorf("log entry %d is invalid: %w", l.Index, err)}
 	}
 	r := f.s.state.Apply(l.Index, c)
 	if len(r.Deltas) > 0 {
 		f.s.notify(state.Change{Index: l.Index, Time: c.Time.AsTime(), Deltas: r.Deltas})
 	}
-	return r
+	if f.s.growth.bytes.Add(int64(len(l.Data))); f.s.large() {
+		f.s.growth.due.Set()
+	}
+	return &r
 }
 
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return snapshot{f.s.View()}, nil }
+func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+	f.s.growth.bytes.Store(0)
+	return snapshot{f.s.View()}, nil
+}
 
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()

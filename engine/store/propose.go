@@ -52,7 +52,9 @@ func (s *Store) Propose(ctx context.Context, c *api.Command) (state.Result, erro
 		if err := f.Error(); err != nil {
 			return outcome{err: explain("cannot write the raft log", err)}
 		}
-		r := f.Response().(state.Result)
+		response := f.Response().(*state.Result)
+		r := *response
+		response.Deltas = nil // raft's cache of entries keeps the future, and would keep old rows with it
 		return outcome{r, r.Err}
 	})
 }

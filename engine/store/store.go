@@ -57,6 +57,7 @@ type Store struct {
 	files    files
 	disk     *retryLog
 	resign   *resignation
+	growth   growth
 	caughtUp atomic.Uint64 // term in which all entries of earlier terms are applied here
 
 	mu      sync.Mutex
@@ -109,6 +110,7 @@ func Open(c Config) (*Store, error) {
 		return nil, fmt.Errorf("cannot start raft: %w", err)
 	}
 	s.resign.work.Go(s.lead)
+	s.resign.work.Go(s.compact)
 	s.stand()
 	return s, nil
 }

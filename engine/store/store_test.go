@@ -206,6 +206,24 @@ func flip(t *testing.T, path string, at int64) {
 	}
 }
 
+// A few large entries lead to a snapshot, as many small ones do.
+func TestLargeLogIsCompacted(t *testing.T) {
+	dir := t.TempDir()
+	s := lead(t, config(dir))
+	defer shut(t, s)
+	c := putNode("a")
+	c.GetPutNode().StatusReason = strings.Repeat("x", 4<<20)
+	for range 9 {
+		if _, err := s.Propose(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, func() bool {
+		found, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*"))
+		return len(found) > 0
+	})
+}
+
 func TestInMemory(t *testing.T) {
 	s := lead(t, config(""))
 	defer shut(t, s)
