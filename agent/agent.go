@@ -121,10 +121,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	transport := &http.Transport{
 		TLSClientConfig: a.cfg.TLS, ForceAttemptHTTP2: true,
 		DialContext: (&net.Dialer{Timeout: dialWithin}).DialContext,
-		// When an engine's host dies, nothing closes the connection. Heartbeats, at most 4 s apart, need no ping.
-		HTTP2: &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 2 * time.Second},
+		// When an engine's host dies, nothing else closes the connection.
+		HTTP2: &http.HTTP2Config{SendPingTimeout: api.PingAfter, PingTimeout: 2 * time.Second},
 	}
-	defer transport.CloseIdleConnections()
 	return session.Run(ctx, session.Config{
 		NodeID: a.cfg.NodeID, Name: a.cfg.Name, Client: &http.Client{Transport: transport}, Engines: a.cfg.Engines,
 		Worker: a.worker, Network: a.plane, Answer: a.answer, Facts: facts, Observed: a.plane.Observed,

@@ -104,7 +104,7 @@ func (e *Engine) members(ctx context.Context) error {
 			continue
 		}
 		v := e.store.View()
-		step := quorum.Next(v.Nodes(), e.servers(), e.announcements.forQuorum(), e.store.Applied(), time.Now())
+		step := quorum.Next(v.Engines(), e.servers(), e.announcements.forQuorum(), e.store.Applied(), time.Now())
 		if step != nil {
 			if err := e.changeMembers(ctx, step); err != nil {
 				return err

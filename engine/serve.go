@@ -74,7 +74,7 @@ func (e *Engine) handlers() {
 	e.server.Protocols.SetHTTP1(true) // curl
 	e.server.Protocols.SetHTTP2(true)
 	e.server.HTTP2 = &http.HTTP2Config{
-		MaxConcurrentStreams: 1000, SendPingTimeout: 5 * time.Second, PingTimeout: 5 * time.Second,
+		MaxConcurrentStreams: 1000, SendPingTimeout: api.PingAfter, PingTimeout: 5 * time.Second,
 	}
 	e.server.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){
 		ca.ProtoRaft: func(_ *http.Server, c *tls.Conn, _ http.Handler) {

@@ -91,8 +91,6 @@ func Run(ctx context.Context, c Config) error {
 			pause = firstPause
 		}
 		s.learn(err)
-		// The next connection must use the current certificate.
-		s.Client.CloseIdleConnections()
 		if s.leader != "" && !s.hinted {
 			continue // the engine has named the leader: connect to that at once
 		}
@@ -155,6 +153,18 @@ func (s *keeper) learn(err error) {
 	}
 }
 
+// newClient returns a client without connections: that of the last session may be dead, or have an old certificate.
+func (s *keeper) newClient() *http.Client {
+	t, ok := s.Client.Transport.(*http.Transport)
+	if !ok {
+		return s.Client
+	}
+	t = t.Clone()
+	t.TLSNextProto = nil            // it refers to the original's connections
+	t.IdleConnTimeout = time.Second // logs may still be using the connection when the session ends
+	return &http.Client{Transport: t}
+}
+
 // connect opens a session with an engine and serves it until it ends.
 func (s *keeper) connect(ctx context.Context, engine string) error {
 	if engine == "" {
@@ -162,15 +172,17 @@ func (s *keeper) connect(ctx context.Context, engine string) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	client := s.newClient()
 	// Engines compress messages themselves, once for all agents.
 	s.client = apiconnect.NewAgentServiceClient(
-		s.Client, "https://"+engine, connect.WithGRPC(), connect.WithAcceptCompression("gzip", nil, nil))
+		client, "https://"+engine, connect.WithGRPC(), connect.WithAcceptCompression("gzip", nil, nil))
 	stream := s.client.Session(ctx)
 	// Canceling the context alone doesn't end a call whose request is still being written.
 	s.closing.Go(func() {
 		<-ctx.Done()
 		_ = stream.CloseRequest()
 		_ = stream.CloseResponse()
+		client.CloseIdleConnections()
 	})
 	facts := s.Facts.newest.Load()
 	hello := &api.Hello{

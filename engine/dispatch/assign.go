@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"log/slog"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -25,43 +26,41 @@ type sent struct {
 	revision string
 }
 
-// update returns the assignments that bring the agent of node up to date with v, or nil if it is.
-// The first message of a session is full.
-func (known sentTasks) update(v state.View, node string, open Opener, log *slog.Logger) *api.Assignments {
-	m := &api.Assignments{Full: len(known) == 0}
-	a := assigner{view: v, open: open, log: log}
-	tasks := v.TasksOn(node)
-	for _, t := range tasks {
-		was, is := known[t.Id], sent{t.CreatedAt.AsTime().UnixNano(), t.Desired, t.Hold, t.Drained, t.Revision.GetId()}
-		if was == is {
-			continue
-		}
-		known[t.Id] = is
-		m.Tasks = append(m.Tasks, a.assignment(t, was.created == is.created && was.revision == is.revision))
-	}
-	known[""] = sent{} // marks that the full message was sent, even without tasks
-	if len(known) > len(tasks)+1 {
-		m.Removed = known.forget(tasks)
-	}
-	if !m.Full && len(m.Tasks)+len(m.Removed) == 0 {
-		return nil
-	}
-	return m
+func sentOf(t *api.Task) sent {
+	return sent{t.CreatedAt.AsTime().UnixNano(), t.Desired, t.Hold, t.Drained, t.Revision.GetId()}
 }
 
-// forget drops all but the tasks given, and returns their ids.
-func (known sentTasks) forget(tasks []*api.Task) (removed []string) {
-	stays := map[string]bool{"": true}
-	for _, t := range tasks {
-		stays[t.Id] = true
+// reassigned reports whether the node of a task has to know of its change. Either side may be nil.
+func reassigned(before, after *api.Task) bool {
+	return before == nil || after == nil || before.NodeId != after.NodeId || sentOf(before) != sentOf(after)
+}
+
+// all returns the ids of the tasks that were sent, and of those that a node has now.
+func (known sentTasks) all(v state.View, node string) []string {
+	ids := slices.Collect(maps.Keys(known))
+	for _, t := range v.TasksOn(node) {
+		ids = append(ids, t.Id)
 	}
-	for id := range known {
-		if !stays[id] {
+	return ids
+}
+
+// update returns the assignments that bring the agent of a node up to date with the tasks given by id.
+func (known sentTasks) update(a assigner, node string, ids []string) *api.Assignments {
+	m := &api.Assignments{}
+	slices.Sort(ids)
+	for _, id := range ids {
+		was, has := known[id]
+		switch t := a.view.Task(id); {
+		case t.GetNodeId() == node && sentOf(t) != was:
+			is := sentOf(t)
+			known[t.Id] = is
+			m.Tasks = append(m.Tasks, a.assignment(t, was.created == is.created && was.revision == is.revision))
+		case t.GetNodeId() != node && has:
 			delete(known, id)
-			removed = append(removed, id)
+			m.Removed = append(m.Removed, id)
 		}
 	}
-	return removed
+	return m
 }
 
 // assigner builds assignments from one view.

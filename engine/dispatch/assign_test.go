@@ -11,6 +11,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/script"
 	"orch/engine/simulate"
+	"orch/engine/state"
 )
 
 // Placeholders are filled in for each task; the stored spec keeps them.
@@ -49,7 +50,7 @@ func TestEachTaskGetsItsOwnNames(t *testing.T) {
 	v := w.State.View()
 	before := proto.CloneOf(v.Service("s/kafka"))
 	got := map[string][]string{}
-	for _, as := range (sentTasks{}).update(v, "a", nil, slog.New(slog.DiscardHandler)).Tasks {
+	for _, as := range assigned(v, nil).Tasks {
 		texts := []string{as.Spec.Hostname}
 		if as.Service == "kafka" {
 			texts = append(texts, as.Spec.Env["ID"], as.Spec.Env["TASK"], as.Spec.Env["PLAIN"], as.Spec.Env["AT"],
@@ -105,7 +106,7 @@ func TestSecretsInTexts(t *testing.T) {
 	}
 	v := w.State.View()
 	open := func(name string, sealed []byte) ([]byte, error) { return append(sealed, " of "+name+"\n"...), nil }
-	as := (sentTasks{}).update(v, "a", open, slog.New(slog.DiscardHandler)).Tasks[0]
+	as := assigned(v, open).Tasks[0]
 	env := map[string]string{"PLAIN": "p", "PW": "pw of s/pw", "DB": "postgres://1:pw%20of%20s%2Fpw@db"}
 	if d := cmp.Diff(env, as.Spec.Env); d != "" {
 		t.Error(d)
@@ -124,4 +125,10 @@ func TestSecretsInTexts(t *testing.T) {
 	if got := v.Version("s/web", as.Version).Task.Env["PW"]; got != pw {
 		t.Errorf("the log has %q", got)
 	}
+}
+
+// assigned returns the first assignments of node a.
+func assigned(v state.View, open Opener) *api.Assignments {
+	known := sentTasks{}
+	return known.update(assigner{v, open, slog.New(slog.DiscardHandler)}, "a", known.all(v, "a"))
 }

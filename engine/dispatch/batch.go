@@ -6,9 +6,11 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/state"
 	"orch/engine/wake"
 )
 
@@ -83,13 +85,7 @@ func (b *batch) run(ctx context.Context, store Store) {
 		reports, facts, waiters := b.pending, b.facts, b.waiters
 		b.pending, b.facts, b.waiters = nil, nil, nil
 		b.mu.Unlock()
-		var err error
-		if len(reports) > 0 {
-			_, err = store.Propose(ctx, &api.Command{
-				Time: timestamppb.Now(),
-				Kind: &api.Command_Reports{Reports: &api.Reports{Reports: reports}},
-			})
-		}
+		err := commit(ctx, store, changing(store.View(), reports))
 		for node, f := range facts {
 			_, _ = store.Propose(ctx, &api.Command{ // if it fails, the next Hello repeats the facts
 				Time: timestamppb.Now(),
@@ -105,6 +101,44 @@ func (b *batch) run(ctx context.Context, store Store) {
 			wake.Sleep(ctx, reportAgain)
 		}
 	}
+}
+
+// entrySize is about the most statuses in one log entry. A larger one would hold up all other writes.
+const entrySize = 4000
+
+func commit(ctx context.Context, store Store, reports []*api.ReportStatus) error {
+	for len(reports) > 0 {
+		n := 0
+		for size := 0; n < len(reports) && size < entrySize; n++ {
+			size += len(reports[n].Statuses)
+		}
+		kind := &api.Command_Reports{Reports: &api.Reports{Reports: reports[:n]}}
+		if _, err := store.Propose(ctx, &api.Command{Time: timestamppb.Now(), Kind: kind}); err != nil {
+			return err
+		}
+		reports = reports[n:]
+	}
+	return nil
+}
+
+// changing returns reports without the statuses that the state has already, such as nearly all that agents send to a
+// new leader. All statuses after a node's first change stay, as they may undo it.
+func changing(v state.View, reports []*api.ReportStatus) (all []*api.ReportStatus) {
+	changed := map[string]bool{} // by node
+	for _, r := range reports {
+		rest := r.Statuses
+		for len(rest) > 0 && !changed[r.NodeId] {
+			if t := v.Task(rest[0].TaskId); state.Live(t) && !proto.Equal(t.Status, rest[0]) {
+				changed[r.NodeId] = true
+			} else {
+				rest = rest[1:]
+			}
+		}
+		if len(rest) > 0 {
+			all = append(all, &api.ReportStatus{NodeId: r.NodeId, Statuses: rest})
+		}
+	}
+	return all
 }
 
 // requeue puts reports back in front of newer ones.

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"orch/engine/api"
-	"orch/engine/simulate"
 	"orch/engine/state"
 )
 
@@ -13,39 +11,20 @@ import (
 func BenchmarkEndpoints(b *testing.B) {
 	for _, n := range []int{10, 1000} {
 		b.Run(fmt.Sprint("nodes=", n), func(b *testing.B) {
-			w := simulate.New()
-			if err := w.NodeUp(&api.Node{Id: "a"}); err != nil {
-				b.Fatal(err)
+			w := newFed(b, "a")
+			svc := service("web", "x", "")
+			svc.Replicas, svc.Ports[0].Publish = 1000, 8080
+			w.deploy("s", svc)
+			w.settle()
+			for i := range n - 1 {
+				w.subscribe(&subscriber{node: fmt.Sprint(i), unpacks: true})
 			}
-			svc := &api.ServiceSpec{
-				Name: "web", Mode: api.ModeReplicated, Replicas: 1000, Ports: []*api.PortSpec{{Target: 80}},
-				Task: &api.TaskSpec{Image: "v1", Runtime: api.RuntimeDocker},
-			}
-			if _, err := w.Apply(&api.StackSpec{Name: "s", Services: []*api.ServiceSpec{svc}}, "run"); err != nil {
-				b.Fatal(err)
-			}
-			if err := w.Settle(); err != nil {
-				b.Fatal(err)
-			}
-			d := &Dispatcher{Store: simulated{w}, sessions: map[string]*session{}}
+			w.updates()
 			v := w.State.View()
-			d.ring.reset(v.Index())
-			for i := range n {
-				s := &session{node: fmt.Sprint(i), follows: true, unpacks: true}
-				d.sessions[s.node] = s
-				if d.endpoints(s) == nil {
-					b.Fatal("no table")
-				}
-			}
-			before := v.Tasks()[0]
-			for i := v.Index() + 1; b.Loop(); i++ {
-				after := &api.Task{Id: before.Id, Epoch: i}
-				d.ring.note(state.Change{Index: i, Deltas: []state.Delta{{Before: before, After: after}}})
-				d.ring.trim(func() uint64 { epoch, _ := d.needed(); return epoch })
-				for _, s := range d.sessions {
-					if d.endpoints(s) == nil {
-						b.Fatal("no change")
-					}
+			changes := []state.Change{{Deltas: []state.Delta{{After: v.Tasks()[0]}}}}
+			for b.Loop() {
+				if w.advance(v, changes, false); len(w.updates()) != n {
+					b.Fatal("not all nodes get the change")
 				}
 			}
 		})

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/ca"
 	"orch/engine/state"
 	"orch/engine/wake"
 )
@@ -41,32 +40,33 @@ type Dispatcher struct {
 	Open  Opener
 	// Membership, if set, returns the membership to send to a node.
 	Membership func(v state.View, node string) *api.Membership
-	Logger     *slog.Logger
+	// Serves, if set, reports whether sessions reach the dispatcher yet.
+	Serves func() bool
+	Logger *slog.Logger
 
 	mu       sync.Mutex
 	sessions map[string]*session  // by node id
 	lastSeen map[string]time.Time // time of the last message, by node id
+	greeting map[string]int       // see greet
 	leading  bool
 	reports  batch
 	logs     subscriptions
 	commands pending[*api.ExecResult]
 	asks     pending[*api.Answer]
-	ring     ring
-	nodes    nodes
-	shared   shared
-	news     wake.Signal // the result of Followed may have changed
+	progress progress
+	// For the next round:
+	turned map[string]bool // nodes whose sessions have started or ended, or have to start over with the table
+	heard  []silence       // all nodes; nil: they haven't changed
+	due    wake.Signal
+
+	news wake.Signal // the result of Followed may have changed
 }
 
 // Run serves sessions until ctx ends. Only the leader may run it.
 func (d *Dispatcher) Run(ctx context.Context) error {
 	w := d.Watch()
 	defer w.Stop()
-	d.mu.Lock()
-	d.sessions, d.lastSeen = map[string]*session{}, map[string]time.Time{}
-	d.leading = true
-	d.ring.reset(d.Store.View().Index()) // after Watch, so that no change is missed
-	d.nodes, d.shared = nodes{}, shared{}
-	d.mu.Unlock()
+	f := d.start() // after Watch, so that no change is missed
 	defer d.stop()
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -77,12 +77,24 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-w.Wake():
-			changes, all := w.Take()
-			n := d.notify(changes, all)
-			// Once all sessions have sent this, the next changes find them at the same epoch, and are encoded once.
-			wake.Sleep(ctx, min(time.Duration(n)*perSession, mostPause))
+		case <-d.due.C():
 		}
+		changes, missed := w.Take()
+		wake.Sleep(ctx, min(time.Duration(d.round(f, changes, missed))*perSession, mostPause))
 	}
+}
+
+// start accepts sessions, and returns the feed for them.
+func (d *Dispatcher) start() *feed {
+	v := d.Store.View()
+	d.mu.Lock()
+	d.sessions, d.lastSeen, d.turned = map[string]*session{}, map[string]time.Time{}, map[string]bool{}
+	d.leading, d.heard, d.progress = true, nil, progress{epoch: v.Index(), behind: map[string]bool{}}
+	for _, n := range v.Nodes() {
+		d.heard, d.progress.behind[n.Id] = append(d.heard, silence{n, n.Status != api.NodeUp}), true
+	}
+	d.mu.Unlock()
+	return newFeed(assigner{v, d.Open, d.Logger})
 }
 
 func (d *Dispatcher) stop() {
@@ -100,76 +112,4 @@ func (d *Dispatcher) membership(node string) *api.Membership {
 		return nil
 	}
 	return d.Membership(d.Store.View(), node)
-}
-
-// notify wakes the sessions of nodes whose tasks changed, and all sessions if the engines or the CA
-// changed. It returns their number.
-func (d *Dispatcher) notify(changes []state.Change, all bool) (woken int) {
-	nodes := map[string]bool{} // that changed, or whose tasks did
-	moved := map[string]bool{}
-	everywhere := all
-	for _, c := range changes {
-		for _, delta := range c.Deltas {
-			for _, row := range []any{delta.Before, delta.After} {
-				switch row := row.(type) {
-				case *api.Task:
-					nodes[row.GetNodeId()] = true
-				case *api.Node:
-					nodes[row.GetId()], moved[row.GetId()] = true, true
-					if after, ok := delta.After.(*api.Node); !ok || after == nil {
-						d.endSession(row.GetId())
-					}
-				case *api.Cluster:
-					everywhere = true
-				}
-			}
-			everywhere = everywhere || engineMoved(delta)
-		}
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	turned := all
-	for _, c := range changes {
-		turned = d.ring.note(c) || turned
-	}
-	if all {
-		d.ring.reset(d.Store.View().Index())
-	}
-	d.ring.trim(func() uint64 { epoch, _ := d.needed(); return epoch })
-	for id, s := range d.sessions {
-		s.stale = s.stale || everywhere || moved[id]
-		s.tasks = s.tasks || everywhere || nodes[id]
-		if everywhere || nodes[id] || turned && s.follows {
-			s.news.Set()
-			woken++
-		}
-	}
-	if len(moved) > 0 {
-		d.news.Set() // Followed no longer waits for a node that is down
-	}
-	return woken
-}
-
-// endSession closes the session of a removed node.
-func (d *Dispatcher) endSession(node string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if s := d.sessions[node]; s != nil {
-		s.close()
-	}
-}
-
-// engineMoved reports whether a change affects the list of engines.
-func engineMoved(d state.Delta) bool {
-	before, _ := d.Before.(*api.Node)
-	after, _ := d.After.(*api.Node)
-	return engineAt(before) != engineAt(after)
-}
-
-// engineAt returns the address of a node's engine, or "" if the node isn't an engine.
-func engineAt(n *api.Node) string {
-	if n.GetRole() != string(ca.Engine) {
-		return ""
-	}
-	return n.GetEngineAddress()
 }

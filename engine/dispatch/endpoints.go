@@ -13,14 +13,38 @@ import (
 )
 
 // The endpoint table lists the tasks that take part in their services' traffic. An agent that applies
-// it gets the whole table first, then the changes, and reports the epoch in effect on its node.
+// it gets all that it needs first, then the changes, and reports the epoch in effect on its node.
 
-// table returns the message that updates an agent to the view: the rows of changes, or the whole table. Only nodes that
-// serve routes (edge) get what that takes.
-func (a assigner) table(until uint64, changes []tableChange, whole, edge bool) *api.Endpoints {
-	v, m := a.view, &api.Endpoints{Full: whole, Epoch: until}
-	routing := func() {
-		if edge {
+// row names a row of the table.
+type row struct {
+	kind rowKind
+	id   string // none for routing
+}
+
+type rowKind uint8
+
+const (
+	taskRow rowKind = iota
+	serviceRow
+	networkRow
+	certificateRow
+	routingRow // what all routes have in common
+)
+
+// table returns rows as the view has them, or their removal. Only nodes that serve routes (edge) get those of services.
+func (a assigner) table(rows []row, edge bool) *api.Endpoints {
+	v, m := a.view, &api.Endpoints{}
+	for _, r := range rows {
+		switch r.kind {
+		case taskRow:
+			putOrRemove(&m.Endpoints, endpointOf(v, v.Task(r.id)), &m.RemovedEndpoints, r.id)
+		case serviceRow:
+			putOrRemove(&m.Services, a.service(v.Service(r.id), edge), &m.RemovedServices, r.id)
+		case networkRow:
+			putOrRemove(&m.Networks, endpointNetwork(v.Network(r.id)), &m.RemovedNetworks, r.id)
+		case certificateRow:
+			putOrRemove(&m.Certificates, a.certificate(v.Certificate(r.id)), &m.RemovedCertificates, r.id)
+		case routingRow:
 			s := state.Defaults(v.RouteSettings())
 			m.Routing = &api.EndpointRouting{
 				HttpPort: s.HttpPort, HttpsPort: s.HttpsPort, TrustedProxies: s.TrustedProxies,
@@ -28,106 +52,54 @@ func (a assigner) table(until uint64, changes []tableChange, whole, edge bool) *
 			}
 		}
 	}
-	certificate := func(name string) {
-		if !edge {
-			return
-		}
-		if c := a.certificate(v.Certificate(name)); c != nil {
-			m.Certificates = append(m.Certificates, c)
-		} else if !whole {
-			m.RemovedCertificates = append(m.RemovedCertificates, name)
-		}
-	}
-	service := func(id string) {
-		svc := v.Service(id)
-		if svc == nil {
-			m.RemovedServices = append(m.RemovedServices, id)
-			return
-		}
-		s := &api.EndpointService{Id: id, Ports: ports(v, svc), Addresses: byNetwork(svc.Stack, svc.Addresses)}
-		s.Aliases = svc.Spec.GetAliases()
-		s.Process = svc.Spec.GetTask().GetRuntime() == api.RuntimeProcess
-		if s.Idle = idle(v, svc); edge {
-			s.Routes = svc.Spec.GetRoutes()
-		}
-		for _, r := range s.Routes {
-			for name, digest := range r.Digests {
-				if s.Secrets == nil {
-					s.Secrets = map[string][]byte{}
-				}
-				s.Secrets[name] = a.secret(svc, &api.FileRef{Name: name, Digest: digest}).GetContent()
-			}
-		}
-		if r := v.Rollout(svc.RolloutId); r != nil {
-			if t := state.TrafficOf(r); t.Steered {
-				s.Steered, s.NewVersion, s.NewPercent = true, r.ToVersion, t.New
-				s.MirrorPercent, s.MirrorMethods = t.Mirror, t.Methods
-			}
-		}
-		m.Services = append(m.Services, s)
-	}
-	network := func(id string) {
-		n := v.Network(id)
-		if n == nil {
-			m.RemovedNetworks = append(m.RemovedNetworks, id)
-			return
-		}
-		m.Networks = append(m.Networks, &api.EndpointNetwork{
-			Id: id, Vni: n.Vni, Subnet: n.Subnet, Encrypted: n.Spec.GetEncrypted(), Internal: n.Spec.GetInternal(),
-			Mtu: n.Mtu,
-		})
-	}
-	endpoint := func(t *api.Task, id string) {
-		if e := endpointOf(v, t); e != nil {
-			m.Endpoints = append(m.Endpoints, e)
-		} else {
-			m.RemovedEndpoints = append(m.RemovedEndpoints, id)
-		}
-	}
-	if whole {
-		routing()
-		for _, c := range v.Certificates() {
-			certificate(c.Name)
-		}
-		for _, n := range v.Networks() {
-			network(n.Id)
-		}
-		for _, svc := range v.Services() {
-			if len(svc.Spec.GetPorts()) > 0 || len(svc.Addresses) > 0 {
-				service(svc.Id)
-			}
-		}
-		for _, t := range v.Tasks() {
-			if state.Listed(t) {
-				endpoint(t, t.Id)
-			}
-		}
-		return m
-	}
-	seen := map[tableChange]bool{}
-	for _, c := range changes {
-		if c.epoch = 0; seen[c] {
-			continue
-		}
-		seen[c] = true
-		switch c.kind {
-		case taskChange:
-			endpoint(v.Task(c.id), c.id)
-		case serviceChange:
-			service(c.id)
-		case networkChange:
-			network(c.id)
-		case stackChange:
-			for _, svc := range v.ServicesOf(c.id) {
-				service(svc.Id)
-			}
-		case certificateChange:
-			certificate(c.id)
-		case routingChange:
-			routing()
-		}
-	}
 	return m
+}
+
+func putOrRemove[T any](put *[]*T, row *T, removed *[]string, id string) {
+	if row != nil {
+		*put = append(*put, row)
+	} else {
+		*removed = append(*removed, id)
+	}
+}
+
+// service returns a service's row of the table, or nil if it has none.
+func (a assigner) service(svc *api.Service, edge bool) *api.EndpointService {
+	if !listed(svc) {
+		return nil
+	}
+	s := &api.EndpointService{
+		Id: svc.Id, Ports: ports(a.view, svc), Addresses: byNetwork(svc.Stack, svc.Addresses), Idle: idle(a.view, svc),
+		Aliases: svc.Spec.GetAliases(), Process: svc.Spec.GetTask().GetRuntime() == api.RuntimeProcess,
+	}
+	if edge {
+		s.Routes = svc.Spec.GetRoutes()
+	}
+	for _, r := range s.Routes {
+		for name, digest := range r.Digests {
+			if s.Secrets == nil {
+				s.Secrets = map[string][]byte{}
+			}
+			s.Secrets[name] = a.secret(svc, &api.FileRef{Name: name, Digest: digest}).GetContent()
+		}
+	}
+	r := a.view.Rollout(svc.RolloutId)
+	if t := state.TrafficOf(r); t.Steered {
+		s.Steered, s.NewVersion, s.NewPercent = true, r.ToVersion, t.New
+		s.MirrorPercent, s.MirrorMethods = t.Mirror, t.Methods
+	}
+	return s
+}
+
+// endpointNetwork returns a network's row of the table, or nil for nil.
+func endpointNetwork(n *api.Network) *api.EndpointNetwork {
+	if n == nil {
+		return nil
+	}
+	return &api.EndpointNetwork{
+		Id: n.Id, Vni: n.Vni, Subnet: n.Subnet, Encrypted: n.Spec.GetEncrypted(), Internal: n.Spec.GetInternal(),
+		Mtu: n.Mtu,
+	}
 }
 
 // ticketKeys returns the keys of session tickets in clear. It returns none if one can't be decrypted: then each node

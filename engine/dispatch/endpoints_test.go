@@ -1,13 +1,16 @@
 package dispatch_test
 
 import (
+	"context"
 	"math"
+	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/state"
 )
 
 // follower is an agent that applies the endpoint table.
@@ -22,9 +25,21 @@ func (a *agent) endpoints() *api.Endpoints {
 	a.Helper()
 	for {
 		if m := a.next().GetEndpoints(); m != nil && (m.Full || len(m.Endpoints)+len(m.RemovedEndpoints) > 0) {
+			m.Endpoints, m.Services = once(m.Endpoints), once(m.Services)
+			m.RemovedEndpoints = slices.Compact(m.RemovedEndpoints)
 			return m
 		}
 	}
+}
+
+// once drops the repetitions of rows that are in several topics.
+func once[T proto.Message](rows []T) (all []T) {
+	for _, r := range rows {
+		if !slices.ContainsFunc(all, func(o T) bool { return proto.Equal(o, r) }) {
+			all = append(all, r)
+		}
+	}
+	return all
 }
 
 func (a *agent) followed(epoch uint64, inFlight map[string]uint32) {
@@ -65,9 +80,11 @@ func TestEndpointsAreFollowed(t *testing.T) {
 	if m.Epoch < epoch || epoch == 0 {
 		t.Errorf("the message is of epoch %d, the task of %d", m.Epoch, epoch)
 	}
+	r.assign(2, "n2")
+	m = a.endpoints()
 	b := r.follower("n2")
 	whole := b.endpoints()
-	if !whole.Full || len(whole.Endpoints) != 1 {
+	if !whole.Full || len(whole.Endpoints) != 2 {
 		t.Errorf("to another node: %v", whole)
 	}
 	b.followed(whole.Epoch, nil)
@@ -118,7 +135,52 @@ func TestEndpointsAreFollowed(t *testing.T) {
 func TestWhoDoesNotFollowIsNotWaitedFor(t *testing.T) {
 	r := newRig(t)
 	r.hello("n1")
-	if f := r.d.Followed(); f.Applied != state.Everywhere.Applied {
-		t.Errorf("got %v", f)
+	r.deploy(1)
+	epoch := r.task(r.assign(1, "n1")).Epoch
+	r.eventually("it counts as applied", func() bool { return r.d.Followed().Applied >= epoch })
+}
+
+// A node that doesn't need a change isn't waited for. Before it is asked for a service's address, it gets the service.
+func TestNodeWithoutNeed(t *testing.T) {
+	r := newRig(t)
+	r.hello("n1")
+	b := r.follower("n2")
+	r.deploy(1)
+	m := b.next().GetEndpoints()
+	for len(m.GetNetworks()) == 0 {
+		m = b.next().GetEndpoints()
 	}
+	b.followed(m.Epoch, nil)
+	epoch := r.task(r.assign(1, "n1")).Epoch
+	r.eventually("it counts as applied", func() bool {
+		select {
+		case got := <-b.got:
+			if m := got.GetEndpoints(); m != nil { // about nodes
+				require.Empty(t, m.Endpoints)
+				b.followed(m.Epoch, nil)
+			}
+		default:
+		}
+		return r.d.Followed().Applied >= epoch
+	})
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // the answer isn't awaited
+	_, _ = r.d.Ask(ctx, "n2", &api.Ask{What: &api.Ask_Address{Address: &api.AddressQuery{Service: "web/app"}}})
+	endpoints := 0
+	for m := b.next(); m.GetAsk() == nil; m = b.next() {
+		endpoints += len(m.GetEndpoints().GetEndpoints())
+	}
+	require.Equal(t, 1, endpoints)
+}
+
+// What agents repeat when they connect again doesn't enter the log.
+func TestKnownStatusesAreNotWrittenAgain(t *testing.T) {
+	r := newRig(t)
+	r.deploy(1)
+	status := ready(r.assign(1, "n1"), "10.0.0.1")
+	r.hello("n1", status).leave()
+	require.EqualValues(t, 1, r.gate.reports.Load())
+	r.hello("n1", status)
+	require.EqualValues(t, 1, r.gate.reports.Load())
 }

@@ -2,6 +2,8 @@ package dispatch
 
 import (
 	"context"
+	"math"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -15,49 +17,92 @@ import (
 const downAfter = 3
 
 // heartbeat returns the interval of heartbeats in new sessions: a second, and more from 500 nodes on, so that the
-// leader has time for them, and a new leader for all handshakes. It stays below 5 s, after which idle connections are
-// pinged anyway.
+// leader has time for them, and a new leader for all handshakes.
 func (d *Dispatcher) heartbeat() time.Duration {
 	nodes, _ := d.Store.View().Size()
-	return min(max(time.Duration(nodes)*time.Second/500, time.Second), 4*time.Second)
+	return min(max(time.Duration(nodes)*time.Second/500, time.Second), api.LongestHeartbeat)
 }
 
 // markAtOnce is how many changes of nodes are proposed at the same time, so that the log writes them together.
 const markAtOnce = 64
 
-// supervise marks nodes down that have missed their heartbeats, and connected ones up. After a change of leader, every
-// node has as long to connect.
+// grace is the time before which no silence counts, as the leader may have caused it.
+type grace struct {
+	from    time.Time
+	missing int // the fewest nodes so far that were up without a session
+}
+
+// crowd is the number of missing nodes above which they may be waiting for a new leader, rather than lost.
+const crowd = 8
+
+// next extends the grace if the leader wasn't listening, or a crowd of nodes is still arriving.
+func (g grace) next(now time.Time, listened bool, missing int) grace {
+	if !listened || g.missing > crowd && missing < g.missing {
+		return grace{now, missing}
+	}
+	return g
+}
+
+// contact is when a node was last heard.
+type contact struct {
+	last      time.Time
+	every     time.Duration // of its heartbeats
+	connected bool
+}
+
+// contacts returns those of nodes, and how many of them are up without a session.
+func (d *Dispatcher) contacts(nodes []*api.Node, now time.Time) (all []contact, missing int) {
+	all, usual := make([]contact, len(nodes)), d.heartbeat()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i, n := range nodes {
+		c := contact{last: d.lastSeen[n.Id], every: usual}
+		if d.greeting[n.Id] > 0 {
+			c.last = now
+		}
+		if s := d.sessions[n.Id]; s != nil { // the cluster may have shrunk since it started
+			c.every, c.connected = max(usual, s.every), true
+		} else if n.Status == api.NodeUp {
+			missing++
+		}
+		all[i] = c
+	}
+	return all, missing
+}
+
+// supervise marks nodes down that have missed their heartbeats, and connected ones up.
 func (d *Dispatcher) supervise(ctx context.Context) {
-	began := time.Now()
-	for wake.Sleep(ctx, d.heartbeat()/10) {
-		now, nodes, usual := time.Now(), d.Store.View().Nodes(), d.heartbeat()
+	g := grace{missing: math.MaxInt}
+	var before []silence
+	for slept := time.Now(); wake.Sleep(ctx, d.heartbeat()/10); slept = time.Now() {
+		now, nodes := time.Now(), d.Store.View().Nodes()
+		contacts, missing := d.contacts(nodes, now)
+		// It doesn't listen while it replays its log, or while its process is stalled.
+		g = g.next(now, (d.Serves == nil || d.Serves()) && now.Sub(slept) < d.heartbeat(), missing)
 		all := make([]silence, len(nodes))
 		var marks errgroup.Group
 		marks.SetLimit(markAtOnce)
 		for i, n := range nodes {
-			d.mu.Lock()
-			last, known := d.lastSeen[n.Id]
-			s, every := d.sessions[n.Id], usual
-			d.mu.Unlock()
-			if !known {
-				last = began
-			}
-			if s != nil { // the cluster may have shrunk since it started
-				every = max(every, s.every)
-			}
+			c := contacts[i]
+			silent, limit := min(now.Sub(c.last), now.Sub(g.from)), downAfter*c.every
 			// With one heartbeat missing, its endpoints are used last.
-			all[i] = silence{n, n.Status != api.NodeUp || now.Sub(last) >= every+every/2}
-			switch limit := downAfter * every; {
-			case n.Status == api.NodeUp && now.Sub(last) >= limit:
+			all[i] = silence{n, n.Status != api.NodeUp || silent >= c.every+c.every/2}
+			switch {
+			case n.Status == api.NodeUp && silent >= limit:
 				marks.Go(func() error { return d.mark(ctx, n, api.NodeDown, "no heartbeat for "+limit.String()) })
-			case n.Status != api.NodeUp && now.Sub(last) < limit && s != nil: // it connected while it was marked down
+			case n.Status != api.NodeUp && c.connected && now.Sub(c.last) < limit: // it connected while being marked
 				marks.Go(func() error { return d.mark(ctx, n, api.NodeUp, "") })
 			}
 		}
 		if err := marks.Wait(); err != nil && ctx.Err() == nil {
 			d.Logger.Warn("cannot mark a node as up or down; retrying", "error", err)
 		}
-		d.setNodes(all)
+		if !slices.Equal(all, before) {
+			d.mu.Lock()
+			d.heard, before = all, all
+			d.mu.Unlock()
+			d.due.Set()
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/ca"
+	"orch/engine/spec"
 )
 
 // subscriptions holds the open log streams by id.
@@ -21,12 +23,12 @@ type subscriptions struct {
 }
 
 type subscription struct {
-	lines chan part
+	lines chan logPart
 	done  <-chan struct{}
 }
 
-// part is a batch of log lines from one node.
-type part struct {
+// logPart is a batch of log lines from one node.
+type logPart struct {
 	node  string
 	batch *api.LogBatch
 }
@@ -43,7 +45,7 @@ func (d *Dispatcher) Logs(
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	sub := &subscription{lines: make(chan part, 64), done: ctx.Done()}
+	sub := &subscription{lines: make(chan logPart, 64), done: ctx.Done()}
 	id := rand.Text()
 	d.logs.mu.Lock()
 	if d.logs.all == nil {
@@ -158,6 +160,11 @@ func (d *Dispatcher) queue(node string, m *api.EngineMessage) *session {
 	defer d.mu.Unlock()
 	s := d.sessions[node]
 	if s != nil {
+		stack, _ := spec.SplitServiceID(m.GetAsk().GetAddress().GetService())
+		if stack != "" && !slices.Contains(s.probed, stack) { // the node needs the stack's part of the table first
+			s.probed = append(s.probed, stack)
+			d.startOver(s)
+		}
 		s.queue = append(s.queue, m)
 		s.news.Set()
 	}
@@ -186,7 +193,7 @@ func (d *Dispatcher) PublishLogs(
 		// This also ends the part of an agent that disconnects.
 		if sub != nil {
 			select {
-			case sub.lines <- part{who.ID, &api.LogBatch{End: true}}:
+			case sub.lines <- logPart{who.ID, &api.LogBatch{End: true}}:
 			case <-sub.done:
 			}
 		}
@@ -205,7 +212,7 @@ func (d *Dispatcher) PublishLogs(
 			break // the deferred function sends the end
 		}
 		select {
-		case sub.lines <- part{who.ID, &api.LogBatch{
+		case sub.lines <- logPart{who.ID, &api.LogBatch{
 			Lines: b.Lines, Error: b.Error, Access: b.Access, Filtered: b.Filtered,
 		}}:
 		case <-sub.done:

@@ -39,7 +39,7 @@ func TestAccessLogs(t *testing.T) {
 			})
 		}()
 		synctest.Wait()
-		lines := map[string]chan part{}
+		lines := map[string]chan logPart{}
 		for node := range answers {
 			ask := d.sessions[node].queue[0].GetLogs()
 			if ask.AccessOf != "shop" {
@@ -49,12 +49,12 @@ func TestAccessLogs(t *testing.T) {
 		}
 		for node, all := range answers {
 			for _, b := range all {
-				lines[node] <- part{node, b}
+				lines[node] <- logPart{node, b}
 			}
 		}
 		<-time.After(confirmWithin)
 		synctest.Wait()
-		lines["slow"] <- part{"slow", &api.LogBatch{End: true}}
+		lines["slow"] <- logPart{"slow", &api.LogBatch{End: true}}
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}

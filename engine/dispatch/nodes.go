@@ -1,56 +1,26 @@
 package dispatch
 
 import (
-	"cmp"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/packed"
 )
 
-// nodes holds the nodes' addresses and which nodes are silent. version counts the changes; 0: not set yet.
+// nodes is the part of the endpoint table with the nodes' addresses, and which nodes are silent. All nodes get it.
 type nodes struct {
 	all     map[string]nodeRow
-	version int
-	removed int // version since which no node was removed
+	changed []*api.EndpointNode // since take
+	removed bool                // likewise
+	frame   packed.Frame        // of all; nil: not encoded yet
 }
 
 type nodeRow struct {
-	row     *api.Node // what the rest was made from, with suspect
-	node    *api.EndpointNode
-	version int // of the last change
-}
-
-// set takes a node, and reports whether others have to know it.
-func (n *nodes) set(row *api.Node, suspect bool) (changed bool) {
-	old := n.all[row.Id]
-	if old.row == row && old.node.Suspect == suspect {
-		return false
-	}
-	now := nodeRow{row, endpointNode(row, suspect), old.version}
-	if changed = !proto.Equal(now.node, old.node); changed {
-		now.version = n.version + 1
-	}
-	if n.all == nil {
-		n.all = map[string]nodeRow{}
-	}
-	n.all[row.Id] = now
-	return changed
-}
-
-// since returns the nodes that changed after a version, or all if a node was removed since.
-func (n *nodes) since(version int) (changed []*api.EndpointNode, all bool) {
-	if all = version < max(n.removed, 1); all {
-		version = 0
-	}
-	for _, row := range n.all {
-		if row.version > version {
-			changed = append(changed, row.node)
-		}
-	}
-	slices.SortFunc(changed, func(a, b *api.EndpointNode) int { return cmp.Compare(a.Id, b.Id) })
-	return changed, all
+	from silence
+	node *api.EndpointNode
 }
 
 // silence is a node with whether its heartbeats are missing.
@@ -59,32 +29,49 @@ type silence struct {
 	suspect bool
 }
 
-// setNodes replaces the nodes and, if they changed, wakes all sessions.
-func (d *Dispatcher) setNodes(all []silence) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	n := &d.nodes
-	changed := n.version == 0
+// set replaces the nodes.
+func (n *nodes) set(all []silence) {
+	next, stay := make(map[string]nodeRow, len(all)), 0
 	for _, s := range all {
-		changed = n.set(s.Node, s.suspect) || changed
-	}
-	if len(n.all) > len(all) {
-		stays := map[string]bool{}
-		for _, s := range all {
-			stays[s.Id] = true
+		r, known := n.all[s.Id]
+		if known {
+			stay++
 		}
-		for id := range n.all {
-			if !stays[id] {
-				delete(n.all, id)
+		if r.from != s {
+			old := r.node
+			if r = (nodeRow{s, endpointNode(s.Node, s.suspect)}); !proto.Equal(r.node, old) {
+				n.changed, n.frame = append(n.changed, r.node), nil
 			}
 		}
-		changed, n.removed = true, n.version+1
+		next[s.Id] = r
 	}
-	if !changed {
-		return
+	if stay < len(n.all) {
+		n.removed, n.frame = true, nil
 	}
-	n.version++
-	for _, s := range d.sessions {
-		s.news.Set()
+	n.all = next
+}
+
+// take returns the changes since the last call, or nil if there are none.
+func (n *nodes) take() packed.Frame {
+	changed, removed := n.changed, n.removed
+	n.changed, n.removed = nil, false
+	switch {
+	case removed:
+		return n.whole()
+	case changed != nil:
+		return frameOf(&api.Endpoints{Nodes: changed})
 	}
+	return nil
+}
+
+// whole returns all nodes.
+func (n *nodes) whole() packed.Frame {
+	if n.frame == nil {
+		m := &api.Endpoints{NodesChanged: true}
+		for _, id := range slices.Sorted(maps.Keys(n.all)) {
+			m.Nodes = append(m.Nodes, n.all[id].node)
+		}
+		n.frame = frameOf(m)
+	}
+	return n.frame
 }

@@ -14,25 +14,27 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/ca"
-	"orch/engine/packed"
 	"orch/engine/wake"
 )
 
-// session is one agent's stream. Dispatcher.mu guards its fields.
+// session is one agent's stream.
 type session struct {
-	node   string
-	every  time.Duration        // of heartbeats; it never changes
-	news   wake.Signal          // there is something to send
-	queue  []*api.EngineMessage // log requests, queries and commands
-	stale  bool                 // the membership may have changed since it was sent
-	tasks  bool                 // the node's tasks may have changed since they were sent
-	closed chan struct{}
-	end    sync.Once
+	node    string
+	every   time.Duration // of heartbeats
+	unpacks bool          // its agent reads packed messages
+	follows bool          // its agent applies the endpoint table
+	news    wake.Signal   // there is something to send
+	beat    wake.Signal   // a heartbeat has arrived
+	closed  chan struct{}
+	end     sync.Once
 
-	unpacks  bool          // its agent reads packed messages
-	follows  bool          // its agent applies the endpoint table
-	table    sentTable     // what it has sent of the endpoint table, or is about to
-	followed *api.Followed // the agent's last report on it
+	// Dispatcher.mu guards these:
+	outbox
+	paused   bool          // the outbox waits for a round, see startOver
+	probed   []string      // see subscriber
+	followed *api.Followed // the agent's last report on the table
+	expected uint64        // epoch of the newest update for it
+	applied  uint64        // epoch that it had applied before that
 }
 
 func (s *session) close() { s.end.Do(func() { close(s.closed) }) }
@@ -81,14 +83,18 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello) (*session, error) 
 	if !leading {
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("this engine does not lead"))
 	}
+	d.greet(h.NodeId, 1)
+	defer d.greet(h.NodeId, -1)
 	if err := d.markUp(ctx, h); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
 	if err := d.reports.add(ctx, &api.ReportStatus{NodeId: h.NodeId, Statuses: h.Running}); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
-	s := &session{node: h.NodeId, every: d.heartbeat(), closed: make(chan struct{}), stale: true, tasks: true}
-	s.follows, s.unpacks = h.Follows, h.Unpacks
+	s := &session{
+		node: h.NodeId, every: d.heartbeat(), follows: h.Follows, unpacks: h.Unpacks, closed: make(chan struct{}),
+		outbox: outbox{stale: true, allTasks: true}, expected: unknownEpoch,
+	}
 	s.news.Set()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -99,7 +105,21 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello) (*session, error) 
 		old.close()
 	}
 	d.sessions[h.NodeId], d.lastSeen[h.NodeId] = s, time.Now()
+	d.startOver(s)
 	return s, nil
+}
+
+// greet counts the hellos of a node that are being answered. A node that waits for the leader isn't silent.
+func (d *Dispatcher) greet(node string, n int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.greeting == nil {
+		d.greeting = map[string]int{}
+	}
+	if d.greeting[node] += n; d.greeting[node] == 0 {
+		delete(d.greeting, node)
+	}
+	d.lastSeen[node] = time.Now()
 }
 
 // markUp marks the node up and stores its facts, if that is new.
@@ -120,6 +140,7 @@ func (d *Dispatcher) finish(s *session) {
 	s.close()
 	if d.sessions[s.node] == s {
 		delete(d.sessions, s.node)
+		d.startOver(s)
 	}
 	d.news.Set()
 }
@@ -137,6 +158,8 @@ func (d *Dispatcher) receive(
 		d.lastSeen[s.node] = time.Now()
 		d.mu.Unlock()
 		switch k := m.Kind.(type) {
+		case *api.AgentMessage_Heartbeat:
+			s.beat.Set()
 		case *api.AgentMessage_Report:
 			k.Report.NodeId = s.node
 			// Don't wait for the commit. The batch keeps the order.
@@ -149,71 +172,6 @@ func (d *Dispatcher) receive(
 			d.asks.resolve(s.node, k.Answer.GetId(), k.Answer)
 		case *api.AgentMessage_Followed:
 			d.follow(s, k.Followed)
-		}
-	}
-}
-
-// send writes to the stream. It returns, and so ends the session, once the agent is silent.
-func (d *Dispatcher) send(
-	ctx context.Context, s *session, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage],
-	received <-chan error, silent <-chan time.Time,
-) error {
-	beat := time.NewTicker(s.every)
-	defer beat.Stop()
-	sent := sentTasks{}
-	var last *api.Membership
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case err := <-received:
-			return err
-		case <-s.closed:
-			return connect.NewError(connect.CodeUnavailable, errors.New("the session was closed"))
-		case <-silent:
-			return connect.NewError(connect.CodeDeadlineExceeded, errors.New("no heartbeat"))
-		case <-beat.C:
-			kind := &api.EngineMessage_Heartbeat{Heartbeat: &api.Heartbeat{}}
-			if err := stream.Send(&api.EngineMessage{Kind: kind}); err != nil {
-				return err
-			}
-		case <-s.news.C():
-			d.mu.Lock()
-			queue, moved, tasks := s.queue, s.stale, s.tasks
-			s.queue, s.stale, s.tasks = nil, false, false
-			d.mu.Unlock()
-			if moved {
-				if m := d.membership(s.node); m != nil && !proto.Equal(m, last) {
-					kind := &api.EngineMessage_Membership{Membership: m}
-					if err := stream.Send(&api.EngineMessage{Kind: kind}); err != nil {
-						return err
-					}
-					last = m
-				}
-			}
-			if tasks {
-				if m := sent.update(d.Store.View(), s.node, d.Open, d.Logger); m != nil {
-					m := &api.EngineMessage{Kind: &api.EngineMessage_Assignments{Assignments: m}}
-					if s.unpacks {
-						m = packed.Pack(m)
-					}
-					if err := stream.Send(m); err != nil {
-						return err
-					}
-				}
-			}
-			if s.follows {
-				if m := d.endpoints(s); m != nil {
-					if err := stream.Send(m); err != nil {
-						return err
-					}
-				}
-			}
-			for _, m := range queue {
-				if err := stream.Send(m); err != nil {
-					return err
-				}
-			}
 		}
 	}
 }

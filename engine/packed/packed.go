@@ -4,6 +4,7 @@ package packed
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -32,11 +33,22 @@ func Pack(m *api.EngineMessage) *api.EngineMessage {
 	if proto.Size(m) < Least {
 		return m
 	}
-	b, err := proto.Marshal(m)
-	if err != nil {
-		return m // sending it fails, too
-	}
-	return &api.EngineMessage{Kind: &api.EngineMessage_Packed{Packed: encoder().EncodeAll(b, nil)}}
+	return Join([]Frame{NewFrame(m)})
+}
+
+// Frame is a compressed part of a message.
+type Frame []byte
+
+// NewFrame compresses m.
+func NewFrame(m *api.EngineMessage) Frame {
+	b, _ := proto.Marshal(m) // fails only on invalid UTF-8, which can't pass the raft log
+	return encoder().EncodeAll(b, nil)
+}
+
+// Join returns a packed message that is the frames' messages merged, without encoding them again: both Zstandard frames
+// (RFC 8878, section 3) and encoded protocol buffers may be concatenated.
+func Join(frames []Frame) *api.EngineMessage {
+	return &api.EngineMessage{Kind: &api.EngineMessage_Packed{Packed: slices.Concat(frames...)}}
 }
 
 // Unpack returns the message that was given to Pack.

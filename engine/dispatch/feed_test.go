@@ -1,0 +1,445 @@
+package dispatch
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	"pgregory.net/rapid"
+
+	"orch/engine/api"
+	"orch/engine/packed"
+	"orch/engine/script"
+	"orch/engine/simulate"
+	"orch/engine/state"
+)
+
+// mirror is a minimal agent: it applies what it receives.
+type mirror struct {
+	networks     map[string]*api.EndpointNetwork
+	nodes        map[string]*api.EndpointNode
+	endpoints    map[string]*api.Endpoint
+	services     map[string]*api.EndpointService
+	certificates map[string]*api.NameCertificate
+	routing      *api.EndpointRouting
+}
+
+func (m *mirror) take(e *api.Endpoints) {
+	if e.Full {
+		m.endpoints, m.services = map[string]*api.Endpoint{}, map[string]*api.EndpointService{}
+		m.certificates, m.routing = map[string]*api.NameCertificate{}, nil
+		m.networks = map[string]*api.EndpointNetwork{}
+	}
+	if e.Routing != nil {
+		m.routing = e.Routing
+	}
+	for _, x := range e.Certificates {
+		m.certificates[x.Name] = x
+	}
+	for _, name := range e.RemovedCertificates {
+		delete(m.certificates, name)
+	}
+	for _, x := range e.Services {
+		m.services[x.Id] = x
+	}
+	for _, id := range e.RemovedServices {
+		delete(m.services, id)
+	}
+	for _, x := range e.Endpoints {
+		m.endpoints[x.TaskId] = x
+	}
+	for _, id := range e.RemovedEndpoints {
+		delete(m.endpoints, id)
+	}
+	for _, x := range e.Networks {
+		m.networks[x.Id] = x
+	}
+	for _, id := range e.RemovedNetworks {
+		delete(m.networks, id)
+	}
+	if e.NodesChanged {
+		m.nodes = map[string]*api.EndpointNode{}
+	}
+	for _, n := range e.Nodes {
+		m.nodes[n.Id] = n
+	}
+}
+
+// fed is a simulated cluster with a feed.
+type fed struct {
+	*simulate.World
+	*feed
+	t       require.TestingT
+	changes []state.Change // that the feed hasn't seen
+	mirrors map[string]*mirror
+}
+
+func newFed(t require.TestingT, nodes ...string) *fed {
+	f := &fed{World: script.New(), t: t, mirrors: map[string]*mirror{}}
+	open := func(name string, sealed []byte) ([]byte, error) { return []byte(name + string(sealed)), nil }
+	f.feed = newFeed(assigner{view: f.State.View(), open: open})
+	f.Committed = func(v state.View, deltas []state.Delta) error {
+		f.changes = append(f.changes, state.Change{Index: v.Index(), Deltas: deltas})
+		return nil
+	}
+	for _, id := range nodes {
+		require.NoError(t, f.NodeUp(&api.Node{Id: id}))
+		f.subscribe(&subscriber{node: id, unpacks: id != "a"})
+		f.mirrors[id] = &mirror{}
+	}
+	return f
+}
+
+// round passes the first n changes to the feed, and its updates to the mirrors. It returns the updates.
+func (f *fed) round(n int) map[string]*api.Endpoints {
+	f.advance(f.State.View(), f.changes[:n], false)
+	f.changes = f.changes[n:]
+	all := map[string]*api.Endpoints{}
+	for node, frames := range f.updates() {
+		m, err := packed.Unpack(packed.Join(frames))
+		require.NoError(f.t, err)
+		all[node] = m.GetEndpoints()
+		f.mirrors[node].take(all[node])
+	}
+	return all
+}
+
+func (f *fed) settle() map[string]*api.Endpoints {
+	require.NoError(f.t, f.Advance(time.Minute))
+	return f.round(len(f.changes))
+}
+
+// deploy releases a stack with the networks x and y.
+func (f *fed) deploy(stack string, services ...*api.ServiceSpec) {
+	networks := []*api.NetworkSpec{{Name: "x"}, {Name: "y"}}
+	_, err := f.Apply(&api.StackSpec{Name: stack, Networks: networks, Services: services}, "run")
+	require.NoError(f.t, err)
+}
+
+// service returns one of containers on a network, or of processes for "", whose tasks run on a node; "": any.
+func service(name, network, node string) *api.ServiceSpec {
+	svc := &api.ServiceSpec{
+		Name: name, Mode: api.ModeReplicated, Replicas: 1, Ports: []*api.PortSpec{{Target: 80}},
+		Task: &api.TaskSpec{Runtime: api.RuntimeProcess, Command: []string{"true"}}, Update: &api.RolloutPolicy{},
+	}
+	if network != "" {
+		svc.Task = &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "v1", Networks: []string{network}}
+	}
+	if node != "" {
+		svc.Placement = &api.Placement{Constraints: []string{"node.id == " + node}}
+	}
+	return svc
+}
+
+// label sets whether a node serves routes.
+func (f *fed) label(node, edge string) {
+	n := proto.CloneOf(f.State.View().Node(node))
+	n.Labels = map[string]string{"edge": edge}
+	_, err := f.Propose(&api.Command{Kind: &api.Command_PutNode{PutNode: n}})
+	require.NoError(f.t, err)
+}
+
+// reaches reports, without topics, whether a node can send traffic to a service.
+func reaches(v state.View, node string, svc *api.Service) bool {
+	if len(svc.Spec.Ports) > 0 && svc.Spec.Ports[0].Publish > 0 ||
+		len(svc.Spec.Routes) > 0 && api.ServesRoutes(v.Node(node).Labels) {
+		return true
+	}
+	return slices.ContainsFunc(v.TasksOn(node), func(own *api.Task) bool {
+		shares := len(own.Addresses) == 0
+		for network := range own.Addresses {
+			shares = shares || svc.Addresses[network] != "" || slices.ContainsFunc(v.TasksOf(svc.Id),
+				func(t *api.Task) bool { return state.Listed(t) && t.Addresses[network] != "" })
+		}
+		return shares && state.Live(own) && strings.HasPrefix(own.Id, svc.Stack+"/")
+	})
+}
+
+// check fails unless a node has all rows that it needs, and no outdated ones.
+func (f *fed) check(t *rapid.T, node string) {
+	v, got := f.State.View(), f.mirrors[node]
+	edge, rows := api.ServesRoutes(v.Node(node).Labels), f.rowsIn(&part{topic: topic{kind: clusterTopic}})
+	if edge {
+		rows = append(rows, f.rowsIn(&part{topic: topic{kind: edgeTopic}})...)
+	}
+	for _, svc := range v.Services() {
+		if reaches(v, node, svc) || got.services[svc.Id] != nil {
+			rows = append(rows, f.rowsOf(svc.Id)...)
+		}
+	}
+	for id := range got.endpoints {
+		rows = append(rows, row{taskRow, id})
+	}
+	want, m := &mirror{}, f.table(rows, edge)
+	m.Full, m.NodesChanged = true, true
+	for _, n := range f.nodes.all {
+		m.Nodes = append(m.Nodes, n.node)
+	}
+	want.take(m)
+	same(t, got.nodes, want.nodes)
+	same(t, got.networks, want.networks)
+	same(t, got.endpoints, want.endpoints)
+	same(t, got.services, want.services)
+	same(t, got.certificates, want.certificates)
+	require.True(t, proto.Equal(got.routing, want.routing), "routing")
+}
+
+func randomService(t *rapid.T, name string, port uint32) *api.ServiceSpec {
+	svc := service(name, rapid.SampledFrom([]string{"x", "y", ""}).Draw(t, "network"), "")
+	svc.Replicas = rapid.Int32Range(0, 2).Draw(t, "replicas")
+	switch rapid.IntRange(0, 4).Draw(t, "reached by") {
+	case 2:
+		svc.Ports[0].Publish = port
+	case 3:
+		svc.Routes = []*api.RouteSpec{{Host: fmt.Sprint("h", port, ".test"), Path: "/", Port: 80, Tls: api.TLSOff}}
+	case 4:
+		svc.Ports = nil
+	}
+	return svc
+}
+
+// same reports whether two tables have the same rows.
+func same[T proto.Message](t *rapid.T, got, want map[string]T) {
+	if len(got) != len(want) {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+	for id, row := range want {
+		if !proto.Equal(row, got[id]) {
+			t.Fatalf("%s: got %v, want %v", id, got[id], row)
+		}
+	}
+}
+
+// Each node has all that it needs and nothing outdated, however changes are cut into rounds.
+func TestNodesHaveWhatTheyNeed(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		ids := []string{"a", "b", "c", "d"}
+		w := newFed(t, ids...)
+		for range rapid.IntRange(1, 25).Draw(t, "steps") {
+			n, node := rapid.Uint32Range(0, 1).Draw(t, "stack"), rapid.SampledFrom(ids).Draw(t, "node")
+			stack, v := fmt.Sprint("s", n), w.State.View()
+			switch rapid.IntRange(0, 11).Draw(t, "what") {
+			case 0, 1:
+				job := service("job", "x", "")
+				job.Mode, job.Replicas, job.Ports, job.Update, job.Job = api.ModeJob, 0, nil, nil, &api.JobPolicy{}
+				all := []*api.ServiceSpec{randomService(t, "web", 8080+n), randomService(t, "db", 9090+n), job}
+				w.deploy(stack, all[:rapid.IntRange(1, 3).Draw(t, "services")]...)
+			case 2:
+				for _, task := range v.TasksOn(node) {
+					w.End(task.Id, "it broke")
+				}
+			case 3:
+				for _, task := range v.TasksOn(node) {
+					w.SetReady(task.Id, rapid.Bool().Draw(t, "ready"))
+				}
+			case 4:
+				if v.Stack(stack) != nil {
+					action := rapid.SampledFrom([]string{"stop", "start", "remove"}).Draw(t, "action")
+					require.NoError(t, w.SetStack(stack, action))
+				}
+			case 5:
+				name := rapid.SampledFrom([]string{"a.test", "b.test"}).Draw(t, "host")
+				c := &api.Certificate{Name: name, Epoch: w.State.View().Certificate(name).GetEpoch(), Key: []byte("k")}
+				if rapid.Bool().Draw(t, "issued") {
+					c.Chain = [][]byte{{byte(c.Epoch)}}
+				}
+				if rapid.Bool().Draw(t, "ordered") {
+					kinds := []string{api.ChallengeHTTP, api.ChallengeDNS}
+					c.Order = &api.CertificateOrder{Token: "t", Authorization: "t.k"}
+					c.Order.Challenge = rapid.SampledFrom(kinds).Draw(t, "challenge")
+				}
+				if rapid.Bool().Draw(t, "unused") {
+					c.UnusedSince = timestamppb.Now()
+				}
+				certify := &api.Certify{Certificate: c, Remove: rapid.Bool().Draw(t, "remove")}
+				if _, err := w.Propose(&api.Command{Kind: &api.Command_Certify{Certify: certify}}); err != nil {
+					t.Fatal(err)
+				}
+			case 6:
+				s := &api.RouteSettings{Epoch: w.State.View().RouteSettings().GetEpoch()}
+				s.HttpPort = rapid.Uint32Range(0, 2).Draw(t, "port")
+				_, err := w.Propose(&api.Command{Kind: &api.Command_PutRouteSettings{PutRouteSettings: s}})
+				if err != nil {
+					t.Fatal(err)
+				}
+			case 7:
+				k := &api.TicketKeys{Epoch: w.State.View().TicketKeys().GetEpoch()}
+				for range rapid.IntRange(0, 3).Draw(t, "keys") {
+					k.Keys = append(k.Keys, []byte{byte(k.Epoch), byte(len(k.Keys))})
+				}
+				_, err := w.Propose(&api.Command{Kind: &api.Command_PutTicketKeys{PutTicketKeys: k}})
+				if err != nil {
+					t.Fatal(err)
+				}
+			case 8:
+				w.label(node, rapid.SampledFrom([]string{"no", "yes"}).Draw(t, "edge"))
+			case 9:
+				w.subscribe(&subscriber{node: node, unpacks: node != "a"})
+			case 10:
+				w.advance(v, nil, true)
+				w.changes = nil
+			case 11:
+				var nodes []silence
+				for _, n := range v.Nodes()[:rapid.IntRange(1, 4).Draw(t, "nodes")] {
+					nodes = append(nodes, silence{n, rapid.Bool().Draw(t, "suspect")})
+				}
+				w.nodes.set(nodes)
+			}
+			require.NoError(t, w.Advance(time.Duration(rapid.IntRange(0, 20).Draw(t, "seconds"))*time.Second))
+			w.round(rapid.IntRange(0, len(w.changes)).Draw(t, "changes"))
+			if rapid.Bool().Draw(t, "catch up") {
+				w.round(len(w.changes))
+				for _, node := range ids {
+					w.check(t, node)
+				}
+			}
+		}
+	})
+}
+
+func TestChangesGoToTheNodesThatNeedThem(t *testing.T) {
+	w := newFed(t, "a", "b", "c", "d", "e")
+	public, client := service("public", "y", "c"), service("client", "", "d")
+	public.Ports[0].Publish = 8080
+	client.DependsOn = []*api.Dependency{{Service: "s/db", Condition: api.ConditionStarted}}
+	w.deploy("s", service("db", "x", "a"), service("web", "x", "b"), public)
+	w.deploy("other", client)
+	w.settle()
+	for task, want := range map[string]string{"s/db": "a b d", "s/public": "a b c d e", "other/client": "d"} {
+		w.SetReady(task+".1#1", false)
+		require.NoError(t, w.Settle())
+		got := w.round(len(w.changes))
+		require.Equal(t, want, strings.Join(slices.Sorted(maps.Keys(got)), " "), task)
+	}
+}
+
+// A node drops the networks that its tasks have left, once they are many.
+func TestTopicsAreDropped(t *testing.T) {
+	w := newFed(t, "a", "b")
+	for i := range 3 * spareTopics {
+		for _, node := range []string{"a", "b"} {
+			w.deploy(fmt.Sprint("s", i), service("web", "x", node))
+			w.settle()
+		}
+	}
+	require.Len(t, w.mirrors["b"].services, 3*spareTopics)
+	require.Less(t, len(w.mirrors["a"].services), 2*spareTopics)
+}
+
+// Nodes get the answers to the challenges that they answer, and not those in DNS.
+func TestChallengesForNodes(t *testing.T) {
+	for challenge, want := range map[string]bool{
+		api.ChallengeHTTP: true, api.ChallengeALPN: true, api.ChallengeDNS: false,
+	} {
+		c := assigner{}.certificate(&api.Certificate{Name: "a.test", Order: &api.CertificateOrder{
+			Token: "t", Authorization: "t.k", Challenge: challenge,
+		}})
+		if got := c.GetAuthorization() != ""; got != want {
+			t.Errorf("%s: nodes get %v", challenge, c)
+		}
+	}
+}
+
+// Ports of services that are to have no tasks aren't published, and so refuse immediately.
+func TestPublishedPorts(t *testing.T) {
+	w := simulate.New()
+	check := func(step string, want uint32) {
+		t.Helper()
+		if err := w.Settle(); err != nil {
+			t.Fatal(err)
+		}
+		for _, s := range (assigner{view: w.State.View()}).table([]row{{serviceRow, "s/web"}}, true).Services {
+			if got := s.Ports[0]; got.Publish != want || got.Target != 80 {
+				t.Errorf("%s: published as %d, target %d; want %d", step, got.Publish, got.Target, want)
+			}
+		}
+	}
+	put := func(replicas int32) {
+		t.Helper()
+		_, err := w.Apply(&api.StackSpec{Name: "s", Services: []*api.ServiceSpec{{
+			Name: "web", Mode: "replicated", Replicas: replicas, Task: &api.TaskSpec{Image: "v1", Runtime: "docker"},
+			Ports: []*api.PortSpec{{Target: 80, Publish: 8080}},
+		}}}, "run")
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.NodeUp(&api.Node{Id: "a"}); err != nil {
+		t.Fatal(err)
+	}
+	put(2)
+	check("running", 8080)
+	set := func(action string) {
+		t.Helper()
+		if err := w.SetStack("s", action); err != nil {
+			t.Fatal(err)
+		}
+	}
+	set("stop")
+	check("stopped", 0)
+	set("start")
+	check("started again", 8080)
+	put(0)
+	check("without replicas", 0)
+}
+
+// A node that serves no routes gets neither certificates nor the settings and secrets of routes, and those that it had
+// are withdrawn.
+func TestOnlyNodesThatServeRoutesGetKeys(t *testing.T) {
+	w := newFed(t, "a", "b")
+	svc := &api.ServiceSpec{
+		Name: "web", Mode: api.ModeReplicated, Task: &api.TaskSpec{Image: "v1", Runtime: api.RuntimeDocker},
+		Ports:  []*api.PortSpec{{Target: 80, Publish: 8080}},
+		Routes: []*api.RouteSpec{{Host: "a.test", Path: "/", Port: 80, Tls: api.TLSAcme}},
+	}
+	if _, err := w.Apply(&api.StackSpec{Name: "s", Services: []*api.ServiceSpec{svc}}, "run"); err != nil {
+		t.Fatal(err)
+	}
+	_, err := w.Propose(&api.Command{Kind: &api.Command_Certify{Certify: &api.Certify{
+		Certificate: &api.Certificate{Name: "a.test", Chain: [][]byte{{1}}, Key: []byte("sealed")},
+	}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	rotate := func(keys ...[]byte) {
+		t.Helper()
+		_, err := w.Propose(&api.Command{Kind: &api.Command_PutTicketKeys{PutTicketKeys: &api.TicketKeys{
+			Keys: keys, Epoch: w.State.View().TicketKeys().GetEpoch(),
+		}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	rotate([]byte("1"))
+	has := func(node string, want int) {
+		t.Helper()
+		m := w.mirrors[node]
+		require.Len(t, m.certificates, want)
+		require.Len(t, m.routing.GetTicketKeys(), want)
+		require.Len(t, m.services["s/web"].Routes, want)
+	}
+	w.label("b", "no")
+	w.settle()
+	has("a", 1)
+	has("b", 0)
+	require.Empty(t, w.settle(), "nothing is sent twice")
+	w.label("a", "no")
+	w.label("b", "yes")
+	w.settle()
+	has("a", 0)
+	has("b", 1)
+
+	// A rotation of the keys of session tickets is sent by itself, and only to nodes that need it.
+	rotate([]byte("2"), []byte("3"))
+	got := w.settle()
+	require.Nil(t, got["a"])
+	if m := got["b"]; len(m.GetRouting().GetTicketKeys()) != 2 || m.Full || len(m.Certificates)+len(m.Services) > 0 {
+		t.Errorf("after a rotation: %v", m)
+	}
+}

@@ -1,0 +1,106 @@
+package dispatch
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// topic names a part of the endpoint table. A service is in several topics, with all of its tasks. A node gets the
+// topics that it needs.
+type topic struct {
+	kind topicKind
+	id   string // of the network or stack
+}
+
+type topicKind uint8
+
+const (
+	clusterTopic topicKind = iota // for all nodes: networks, and services with published ports
+	edgeTopic                     // for nodes that serve routes: services with routes, certificates and settings
+	networkTopic                  // for nodes with a task on the network: its services
+	stackTopic                    // for nodes that reach a stack without a network, as processes do: its services
+)
+
+// listed reports whether the table has a row for a service, which may be nil.
+func listed(svc *api.Service) bool { return len(svc.GetSpec().GetPorts())+len(svc.GetAddresses()) > 0 }
+
+// topicsOf returns the topics of a service. Its stable spec counts, too: connections by a port that an update closes
+// are still in flight.
+func topicsOf(svc *api.Service) []topic {
+	all := privateTopics(svc.Id, svc.Addresses)
+	for _, s := range []*api.ServiceSpec{svc.Spec, svc.StableSpec} {
+		if slices.ContainsFunc(s.GetPorts(), func(p *api.PortSpec) bool {
+			return p.Publish > 0 && p.Mode != api.PortHost
+		}) {
+			all = append(all, topic{kind: clusterTopic})
+		}
+		if len(s.GetRoutes()) > 0 {
+			all = append(all, topic{kind: edgeTopic})
+		}
+	}
+	return all
+}
+
+// privateTopics returns networkTopics, and the topic of the service's stack.
+func privateTopics(service string, addresses map[string]string) []topic {
+	stack, _ := spec.SplitServiceID(service)
+	return append(networkTopics(service, addresses), topic{stackTopic, stack})
+}
+
+// networkTopics returns the topics of the networks in which a service, or one of its tasks, has addresses.
+func networkTopics(service string, addresses map[string]string) (all []topic) {
+	stack, _ := spec.SplitServiceID(service)
+	for name := range addresses {
+		all = append(all, topic{networkTopic, state.NetworkID(stack, name)})
+	}
+	return all
+}
+
+// neededBy returns the topics that the node of a task needs.
+func (f *feed) neededBy(t *api.Task) []topic {
+	all := networkTopics(t.ServiceId, t.Addresses)
+	if all == nil || f.view.Version(t.ServiceId, t.Version).GetTask().GetRuntime() == api.RuntimeProcess {
+		stack, _ := spec.SplitServiceID(t.ServiceId)
+		all = append(all, f.stackTopics(stack)...)
+	}
+	return all
+}
+
+// stackTopics returns the topics of a stack, and of those that its kept releases refer to.
+func (f *feed) stackTopics(stack string) []topic {
+	if all := f.referred[stack]; all != nil {
+		return all
+	}
+	all := []topic{{stackTopic, stack}}
+	for _, r := range f.view.Releases(stack) {
+		for _, service := range spec.ReferredTo(r.Spec) {
+			if other, _ := spec.SplitServiceID(service); !slices.Contains(all, topic{stackTopic, other}) {
+				all = append(all, topic{stackTopic, other})
+			}
+		}
+	}
+	f.referred[stack] = all
+	return all
+}
+
+// needs returns all topics that a node needs.
+func (f *feed) needs(s *subscriber) map[topic]bool {
+	all := map[topic]bool{{kind: clusterTopic}: true}
+	if s.edge {
+		all[topic{kind: edgeTopic}] = true
+	}
+	for _, stack := range s.probed {
+		all[topic{stackTopic, stack}] = true
+	}
+	for _, t := range f.view.TasksOn(s.node) {
+		if state.Live(t) {
+			for _, needed := range f.neededBy(t) {
+				all[needed] = true
+			}
+		}
+	}
+	return all
+}
