@@ -6,7 +6,7 @@ LDFLAGS := -s -w -X orch/cmd/internal/cli.Version=$(VERSION)
 export CGO_ENABLED ?= 0
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build test check lint test-docker29 bench bench-cluster bench-network bench-scale fmt proto clean FORCE
+.PHONY: help demo build test check lint test-docker29 bench bench-cluster bench-network bench-scale soak fmt proto clean FORCE
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -56,9 +56,12 @@ bench-cluster: build ## a cluster of three hosts beside Docker Swarm on the same
 bench-network: build ## the data plane beside HAProxy and nginx (apt-get install haproxy nginx wrk), and on three hosts; needs root and Docker
 	go run ./cmd/bench -network -orch bin/orch
 
-bench-scale: build ## one engine with many simulated nodes and tasks: NODES=1000 TASKS=10000; FULL=1: a million, without ports
-	go run ./cmd/bench -scale $(if $(FULL),-nodes 5000 -tasks 1000000 -ports=false,\
+bench-scale: build ## one engine with many simulated nodes and tasks: NODES=1000 TASKS=10000; FULL=1: a million
+	go run ./cmd/bench -scale $(if $(FULL),-nodes 5000 -tasks 1000000,\
 		-nodes $(or $(NODES),1000) -tasks $(or $(TASKS),10000))
+
+soak: build ## three engines with 100,000 simulated tasks that crash, roll out and fail over: MINUTES=10
+	go run ./cmd/bench -scale -only soak -nodes $(or $(NODES),1000) -tasks $(or $(TASKS),100000) -minutes $(or $(MINUTES),10)
 
 fmt: build ## gofmt, and orch fmt for the playbooks
 	gofmt -w agent builtins cmd engine playbooks

@@ -5,7 +5,7 @@
 //	bench [-orch bin/orch] [-rounds 5] [-only eval,start,rollouts,idle,heal,update]
 //	bench -cluster [-orch bin/orch] [-rounds 3] [-only bare,swarm,orch]
 //	bench -network [-orch bin/orch] [-rounds 3] [-only proxy,idle,start,convergence]
-//	bench -scale [-nodes 1000] [-tasks 10000] [-profile FOLDER]
+//	bench -scale [-nodes 1000] [-tasks 10000] [-only one,square,many,networks,plan,soak] [-profile FOLDER]
 //
 // The second form is `make bench-cluster`, see package cluster; the third is
 // `make bench-network`, see package network; the last is `make bench-scale`, see package scale.
@@ -60,8 +60,8 @@ func main() {
 		return
 	}
 	if scale.IsChild(os.Args) {
-		if err := scale.ChildMain(os.Args); err != nil {
-			fmt.Fprintln(os.Stderr, "bench: agents:", err)
+		if err := scale.ChildMain(); err != nil {
+			fmt.Fprintln(os.Stderr, "bench:", err)
 			os.Exit(1)
 		}
 		return
@@ -75,15 +75,16 @@ func main() {
 	many := flag.Bool("scale", false, "measure one engine with many nodes and tasks")
 	nodes := flag.Int("nodes", 1000, "with -scale: simulated nodes")
 	tasks := flag.Int("tasks", 10_000, "with -scale: tasks")
-	ports := flag.Bool("ports", true, "with -scale: services have ports, so that all nodes follow the endpoint table")
-	profile := flag.String("profile", "", "with -scale: `folder` for CPU profiles")
+	minutes := flag.Int("minutes", 10, "with -scale -only soak: how long it lasts")
+	profile := flag.String("profile", "", "with -scale: `folder` for profiles of the engine")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	var err error
 	if *many {
 		err = scale.Run(ctx, scale.Config{
-			Orch: *orch, Nodes: *nodes, Tasks: *tasks, Ports: *ports, Profile: *profile, Out: os.Stdout,
+			Orch: *orch, Nodes: *nodes, Tasks: *tasks, Only: *only, Minutes: *minutes, Profile: *profile,
+			Out: os.Stdout,
 		})
 	} else if *data {
 		err = network.Run(ctx, network.Config{Orch: *orch, Rounds: *rounds, Only: *only, Out: os.Stdout})

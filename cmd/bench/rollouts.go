@@ -51,7 +51,7 @@ func (b *bench) rollouts(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	worker := &playbooks.Worker{}
 	defer worker.Close()
-	e, err := simulated.NewEngine(ctx, filepath.Join(b.dir, "rollouts"), playbooks.Sandbox{}, worker)
+	e, err := simulated.NewEngine(ctx, filepath.Join(b.dir, "rollouts"), "", playbooks.Sandbox{}, worker)
 	if err != nil {
 		cancel()
 		return err
@@ -63,7 +63,7 @@ func (b *bench) rollouts(ctx context.Context) error {
 	work.Go(func() { _ = e.Run(ctx) })
 	<-e.Ready()
 	client := e.Client()
-	if err := simulated.Agents(ctx, client, e.Address(), rollAgents, &work); err != nil {
+	if _, err := simulated.Agents(ctx, client, []string{e.Address()}, rollAgents, "many", &work); err != nil {
 		return err
 	}
 	run := func(name, text, params string) error {

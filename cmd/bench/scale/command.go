@@ -1,10 +1,10 @@
 package scale
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -14,40 +14,54 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
-	"orch/engine/api/apiconnect"
 )
 
-// operator creates an operator, and a context for commands whose ORCH_CONFIG is dir.
-func operator(ctx context.Context, client apiconnect.ClusterServiceClient, dir string) error {
+// operator creates an operator, and the context of later commands.
+func (c *cluster) operator(e *engine, name string) error {
 	key, csr, err := clients.NewKey()
 	if err != nil {
 		return err
 	}
-	r, err := client.AddOperator(ctx, connect.NewRequest(&api.AddOperatorRequest{
-		Name: "bench", Role: "view", Csr: csr, Valid: durationpb.New(time.Hour),
+	r, err := e.api().AddOperator(c.ctx, connect.NewRequest(&api.AddOperatorRequest{
+		Name: name, Role: "view", Csr: csr, Valid: durationpb.New(time.Hour),
 	}))
 	if err != nil {
 		return err
 	}
-	if err := os.Setenv("ORCH_CONFIG", dir); err != nil {
+	if err := os.Setenv("ORCH_CONFIG", filepath.Join(c.dir, name)); err != nil {
 		return err
 	}
 	return clients.SaveCredentials("bench", r.Msg, key)
 }
 
 // command returns the median time of a whole command.
-func (c Config) command(ctx context.Context, args ...string) (time.Duration, error) {
-	var all []time.Duration
-	for range 5 {
-		cmd := exec.CommandContext(ctx, c.Orch, args...)
+func (c *cluster) command(args ...string) time.Duration {
+	return c.median(func() error {
+		cmd := exec.CommandContext(c.ctx, c.Orch, args...)
 		var errs strings.Builder
 		cmd.Stderr = &errs
-		began := time.Now()
 		if err := cmd.Run(); err != nil {
-			return 0, fmt.Errorf("orch %s: %w: %s", strings.Join(args, " "), err, errs.String())
+			return fmt.Errorf("orch %s: %w: %s", strings.Join(args, " "), err, errs.String())
 		}
+		return nil
+	})
+}
+
+// median returns the median time of five calls.
+func (c *cluster) median(do func() error) time.Duration {
+	var all []time.Duration
+	for range 5 {
+		began := time.Now()
+		c.check(do())
 		all = append(all, time.Since(began))
 	}
-	slices.Sort(all)
-	return all[len(all)/2], nil
+	return percentile(all, 50)
+}
+
+// percentile returns a percentile, from 0 to 100, or 0 without values.
+func percentile(all []time.Duration, p int) time.Duration {
+	if slices.Sort(all); len(all) == 0 {
+		return 0
+	}
+	return all[(len(all)-1)*p/100]
 }

@@ -1,53 +1,31 @@
-// Package scale measures how much CPU time and memory the leading engine takes for many nodes and tasks. Agents are
-// simulated in another process, and use the real protocol.
+// Package scale measures how much time and memory engines take for many nodes and tasks. Agents are simulated, and use
+// the real protocol.
 package scale
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"math"
-	"os"
-	"path/filepath"
-	"runtime"
-	"runtime/pprof"
-	"sync"
-	"syscall"
+	"strings"
 	"text/tabwriter"
 	"time"
 
 	"connectrpc.com/connect"
 
-	"orch/cmd/bench/simulated"
 	"orch/engine/api"
-	"orch/engine/api/apiconnect"
-	"orch/engine/spec"
 	"orch/engine/wake"
 )
 
-// Config is the size of the cluster.
+// Config is the size of the cluster, and what to measure.
 type Config struct {
 	Nodes, Tasks int
+	Only         string // comma-separated parts: one, square, many, networks, plan, soak; empty: all but the last
+	Minutes      int    // of the soak
 	Orch         string // the binary, to measure commands
-	Ports        bool   // services have a port: all nodes follow the endpoint table
-	Profile      string // folder for CPU profiles of the engine; empty: none
+	Profile      string // folder for profiles of the engine; empty: none
 	Out          io.Writer
-}
-
-// shape is how the tasks are spread over services.
-type shape struct {
-	services, replicas int
-	ports              bool
-}
-
-func (s shape) String() string { return fmt.Sprintf("%d x %d", s.services, s.replicas) }
-
-// shapes returns three shapes of n tasks: as few services as possible, as many services as replicas, and ten replicas
-// each.
-func shapes(n int, ports bool) []shape {
-	few, root := (n+spec.MaxTasks-1)/spec.MaxTasks, int(math.Sqrt(float64(n)))
-	return []shape{{few, n / few, ports}, {root, n / root, ports}, {n / 10, 10, ports}}
 }
 
 // result is what a shape took.
@@ -57,187 +35,145 @@ type result struct {
 	idle       float64       // cores, before there were tasks
 	node, task float64       // bytes of heap for each
 	ps         time.Duration // of `orch ps`, the whole command
+	lag        time.Duration // from a crash until the next task is assigned
+	updates    int           // of the endpoint table that nodes get for a crash
+	restart    time.Duration // until the engine leads again after it was killed
+	resync     time.Duration // its CPU time from then until all nodes have their tables
+	endpoints  int           // in these, for each node
 }
 
-// Run measures each shape on a new engine, and prints a table.
-func Run(ctx context.Context, c Config) error {
-	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "SERVICES x REPLICAS\tNODES\tREADY AFTER\tCPU TIME\tTASKS PER CPU SECOND\tRATIO\tIDLE CORES\t"+
-		"MEMORY A NODE\tMEMORY A TASK\tORCH PS\n")
-	var first float64
-	for _, s := range shapes(c.Tasks, c.Ports) {
-		fmt.Fprintf(os.Stderr, "bench: %s replicas on %d nodes …\n", s, c.Nodes)
-		r, err := c.measure(ctx, s)
-		if err != nil {
-			return fmt.Errorf("%s replicas: %w", s, err)
-		}
-		fmt.Fprintf(os.Stderr, "bench: ready after %.0f s\n", r.took.Seconds())
-		ps := "-"
-		if r.ps > 0 {
-			ps = fmt.Sprintf("%d ms", r.ps.Milliseconds())
-		}
-		speed := float64(s.services*s.replicas) / r.cpu.Seconds()
-		if first == 0 {
-			first = speed
-		}
-		fmt.Fprintf(w, "%s\t%d\t%.1f s\t%.1f s\t%.0f\t%.2f\t%.3f\t%.0f KB\t%.1f KB\t%s\n",
-			s, c.Nodes, r.took.Seconds(), r.cpu.Seconds(), speed, speed/first, r.idle, r.node/1000, r.task/1000, ps)
+// Run measures each part on new engines, and prints tables.
+func Run(ctx context.Context, c Config) (err error) {
+	if c.Nodes < 1 || c.Tasks < 100 {
+		return errors.New("it takes at least 1 node and 100 tasks")
 	}
+	var all []result
+	for name := range strings.SplitSeq(cmp.Or(c.Only, "one,square,many,networks,plan"), ",") {
+		switch s, known := shapes(c.Tasks)[name]; {
+		case known:
+			cluster := c.newCluster(ctx, name, 1)
+			all, err = append(all, cluster.measure(s)), cluster.close()
+		case name == "plan":
+			err = c.newCluster(ctx, name, 1).plan()
+		case name == "soak":
+			err = c.newCluster(ctx, name, 3).soak()
+		default:
+			err = errors.New("no such part: use one, square, many, networks, plan or soak")
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return c.print(all)
+}
+
+const (
+	mostListed = 100_000 // tasks up to which `orch ps` is measured
+	crashes    = 21
+)
+
+func (c *cluster) measure(s shape) result {
+	r, e := result{shape: s}, c.engines[0]
+	pause := func() { wake.Sleep(c.ctx, api.LongestHeartbeat) }
+	empty := c.heap(e, "empty")
+	c.join()
+	pause()
+	joined := c.heap(e, "nodes")
+	took, cpu := c.cost(e, "idle", pause)
+	r.idle, r.node = cpu.Seconds()/took.Seconds(), (joined-empty)/float64(c.Nodes)
+
+	r.took, r.cpu = c.cost(e, "deploy", func() { c.deploy(e, s.request()) })
+	pause() // tasks that crash earlier are restarted with a delay
+	r.task = (c.heap(e, "tasks") - joined) / float64(s.tasks())
+	if s.tasks() <= mostListed && c.check(c.operator(e, "bench")) {
+		c.cost(e, "ps", func() { r.ps = c.command("ps") })
+	}
+
+	c.seen(true)
+	c.cost(e, "crashes", func() {
+		for range crashes {
+			call[bool](c, c.agents, "Crash", 1)
+			wake.Sleep(c.ctx, 200*time.Millisecond)
+			c.await(func() bool { return c.seen(false).Missing == 0 })
+		}
+	})
+	seen := c.seen(true)
+	r.lag, r.updates = percentile(seen.Lags, 50), seen.Updates/crashes
+
+	e.kill()
+	r.restart = c.start(e)
+	_, r.resync = c.cost(e, "resync", c.awaitSessions)
+	if r.endpoints = c.seen(false).Endpoints / c.Nodes; s.Networks > 0 && r.endpoints == 0 {
+		c.check(errors.New("the nodes got no endpoints"))
+	}
+	if n := c.seen(false).Touched; n > 0 {
+		c.check(fmt.Errorf("%d tasks were started or stopped after the engine's restart", n))
+	}
+	return r
+}
+
+// print prints a column for each shape.
+func (c Config) print(all []result) error {
+	if len(all) == 0 {
+		return nil
+	}
+	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
+	row := func(title, format string, value func(result) any) {
+		fmt.Fprint(w, title)
+		for _, r := range all {
+			fmt.Fprintf(w, "\t"+format, value(r))
+		}
+		fmt.Fprintln(w)
+	}
+	speed := func(r result) float64 { return float64(r.tasks()) / r.cpu.Seconds() }
+	row(fmt.Sprintf("SERVICES x REPLICAS ON %d NODES", c.Nodes), "%s", func(r result) any { return r.shape })
+	row("all ready after", "%s", func(r result) any { return seconds(r.took) })
+	row("CPU time until then", "%s", func(r result) any { return seconds(r.cpu) })
+	row("tasks per CPU second", "%.0f", func(r result) any { return speed(r) })
+	row("ratio to the first", "%.2f", func(r result) any { return speed(r) / speed(all[0]) })
+	row("cores for idle nodes", "%.3f", func(r result) any { return r.idle })
+	row("heap per node", "%.0f KB", func(r result) any { return r.node / 1000 })
+	row("heap per task", "%.1f KB", func(r result) any { return r.task / 1000 })
+	row("orch ps", "%v", func(r result) any {
+		if r.ps == 0 {
+			return "-"
+		}
+		return r.ps.Round(time.Millisecond)
+	})
+	row("crash to next assignment", "%v", func(r result) any { return r.lag.Round(time.Millisecond) })
+	row("table updates per crash", "%d", func(r result) any { return r.updates })
+	row("restart of the engine", "%s", func(r result) any { return seconds(r.restart) })
+	row("CPU time to resync all nodes", "%s", func(r result) any { return seconds(r.resync) })
+	row("endpoints per node", "%d", func(r result) any { return r.endpoints })
 	return w.Flush()
 }
 
-func (c Config) measure(ctx context.Context, s shape) (*result, error) {
-	dir, err := os.MkdirTemp("", "orch-bench-")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(dir)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	e, err := simulated.NewEngine(ctx, dir, s, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer e.Close()
-	var work sync.WaitGroup
-	defer work.Wait()
-	defer cancel()
-	work.Go(func() { _ = e.Run(ctx) })
-	<-e.Ready()
-	r := &result{shape: s}
-	empty := heap()
-	stop, err := agents(e, c.Nodes)
-	if err != nil {
-		return nil, err
-	}
-	defer stop()
-	client := e.Client()
-	err = poll(ctx, func() (bool, error) {
-		up, err := nodesUp(ctx, client)
-		return up == c.Nodes, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	wake.Sleep(ctx, settle)
-	joined := heap()
-	r.node = (joined - empty) / float64(c.Nodes)
-	profiled, err := c.profile("idle")
-	if err != nil {
-		return nil, err
-	}
-	idle := cpu()
-	wake.Sleep(ctx, settle)
-	r.idle = (cpu() - idle).Seconds() / settle.Seconds()
-	profiled()
-	if profiled, err = c.profile(fmt.Sprintf("%dx%d", s.services, s.replicas)); err != nil {
-		return nil, err
-	}
-	defer profiled()
-	began, busy := time.Now(), cpu()
-	bundle := &api.Bundle{Root: "scale.star", Hash: "scale"}
-	if _, err := client.Apply(ctx, connect.NewRequest(&api.ApplyRequest{Bundle: bundle})); err != nil {
-		return nil, err
-	}
-	err = poll(ctx, func() (bool, error) {
-		release := e.View().Release("scale", 1) // the API would count all tasks for each question
-		if release.Outcome != "" && release.Outcome != api.OutcomeSucceeded {
-			return false, errors.New(release.Reason)
-		}
-		return release.Outcome != "", nil
-	})
-	r.took, r.cpu = time.Since(began), cpu()-busy
-	r.task = (heap() - joined) / float64(s.services*s.replicas)
-	if err == nil {
-		err = operator(ctx, client, filepath.Join(dir, "config"))
-	}
-	if err == nil && c.Tasks <= mostListed {
-		r.ps, err = c.command(ctx, "ps")
-	}
-	return r, err
-}
+const planned = `v = param("v", default = "0")
+stack("planned", services = [
+    service("s%d" % i, command = ["true"], env = {"V": v if i == 0 else ""}, update = rollout(monitor = "0s"))
+    for i in range(1000)
+])`
 
-// profile starts a CPU profile, if there is a folder for it.
-func (c Config) profile(name string) (stop func(), err error) {
-	if c.Profile == "" {
-		return func() {}, nil
+// plan measures the engine's part of `orch plan`, with the evaluation.
+func (c *cluster) plan() error {
+	e := c.engines[0]
+	c.join()
+	plan := func(what string, v int) (took time.Duration) {
+		r := c.playbook(planned, v)
+		c.cost(e, what, func() {
+			took = c.median(func() error {
+				request := &api.PlanRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJson}
+				_, err := e.api().Plan(c.ctx, connect.NewRequest(request))
+				return err
+			})
+		})
+		return took
 	}
-	f, err := os.Create(filepath.Join(c.Profile, name+".pprof"))
-	if err != nil {
-		return nil, err
+	first := plan("new", 1)
+	c.deploy(e, c.playbook(planned, 1))
+	if changed := plan("changed", 2); c.ctx.Err() == nil {
+		fmt.Fprintf(c.Out, "plan of 1000 services: %s if new, %s with one field changed\n\n",
+			seconds(first), seconds(changed))
 	}
-	if err := pprof.StartCPUProfile(f); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return func() {
-		pprof.StopCPUProfile()
-		_ = f.Close() // pprof reports a file that is cut
-	}, nil
-}
-
-// mostListed is the number of tasks up to which `orch ps` is measured.
-const mostListed = 100_000
-
-// settle is how long the engine idles before and while its idle CPU time is measured.
-const settle = 5 * time.Second
-
-// poll asks until done, so rarely that the questions take a twentieth of the time.
-func poll(ctx context.Context, done func() (bool, error)) error {
-	for {
-		began := time.Now()
-		ok, err := done()
-		if ok || err != nil {
-			return err
-		}
-		if !wake.Sleep(ctx, max(20*time.Millisecond, 20*time.Since(began))) {
-			return errors.New("interrupted")
-		}
-	}
-}
-
-func nodesUp(ctx context.Context, client apiconnect.ClusterServiceClient) (up int, err error) {
-	r, err := client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
-	if err != nil {
-		return 0, err
-	}
-	for _, n := range r.Msg.Nodes {
-		if n.Status == api.NodeUp {
-			up++
-		}
-	}
-	return up, nil
-}
-
-// cpu returns the CPU time that this process has used.
-func cpu() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		panic(err) // the arguments are right
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
-// heap returns the bytes in use after garbage was collected.
-func heap() float64 {
-	runtime.GC()
-	runtime.GC() // also what sync.Pool still has
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return float64(m.HeapAlloc)
-}
-
-// Evaluate implements clusterapi.Evaluator: evaluation isn't part of what is measured.
-func (s shape) Evaluate(context.Context, *api.Bundle, string) (*api.StackSpec, []string, error) {
-	st := &api.StackSpec{Name: "scale"}
-	for i := range s.services {
-		svc := &api.ServiceSpec{
-			Name: fmt.Sprintf("web%d", i), Mode: api.ModeReplicated, Replicas: int32(s.replicas),
-			Task: &api.TaskSpec{Runtime: api.RuntimeProcess, Command: []string{"true"}},
-		}
-		if s.ports {
-			svc.Ports = []*api.PortSpec{{Target: 80, Protocol: api.ProtocolHTTP}}
-		}
-		st.Services = append(st.Services, svc)
-	}
-	return st, nil, nil
+	return c.close()
 }

@@ -2,11 +2,13 @@ package simulated
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net/http"
+	"strings"
 	"sync"
+	"time"
 
 	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
@@ -15,118 +17,128 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/ca"
-	"orch/engine/wake"
 )
 
-// Agents admits n nodes to a cluster, and runs their agents until ctx ends. The engine at the address leads.
-// They all connect at once, as after a change of the leader.
+// Fleet is the agents of many nodes. Its methods may be called concurrently.
+type Fleet struct {
+	mu      sync.Mutex // also guards the workers
+	workers []*worker
+	watched string               // prefix of the ids of the tasks that Seen is about
+	crashed map[string]time.Time // by slot, until it has its next task
+	seen    Seen
+}
+
+// Seen is what the agents have seen.
+type Seen struct {
+	Synced    int             // full updates of the endpoint table
+	Updates   int             // other updates with endpoints
+	Endpoints int             // in all updates
+	Touched   int             // tasks that were started or stopped, other than for a crash
+	Lags      []time.Duration // from crashes until the next task was assigned
+	Missing   int             // crashed tasks that aren't replaced yet
+}
+
+// Agents admits n nodes to a cluster, and runs their agents until ctx ends. They all connect at once, as after a change
+// of the leader. stack is the one whose tasks Crash and Seen are about.
 func Agents(
-	ctx context.Context, client apiconnect.ClusterServiceClient, engine string, n int, work *sync.WaitGroup,
-) error {
+	ctx context.Context, client apiconnect.ClusterServiceClient, engines []string, n int, stack string,
+	work *sync.WaitGroup,
+) (*Fleet, error) {
+	f := &Fleet{watched: stack + "/", crashed: map[string]time.Time{}}
 	var joins errgroup.Group
 	joins.SetLimit(joinAtOnce)
-	admitted := make(chan struct{})
-	defer close(admitted)
-	start := func(run func()) { work.Go(func() { <-admitted; run() }) }
-	for i := range n {
-		joins.Go(func() error { return agent(ctx, client, engine, fmt.Sprintf("node-%05d", i), start) })
+	all := make([]session.Config, n)
+	for i := range all {
+		w := &worker{fleet: f, tasks: map[string]*api.TaskStatus{}}
+		f.workers = append(f.workers, w)
+		id := fmt.Sprintf("node-%05d", i)
+		all[i] = session.Config{
+			NodeID: id, Name: id, Engines: func() []string { return engines },
+			Worker: w, Network: &network{fleet: f}, Logger: slog.New(slog.DiscardHandler),
+			Answer: func(context.Context, *api.Ask) *api.Answer { return &api.Answer{Error: "it is simulated"} },
+			Facts: session.NewFacts(&api.NodeFacts{
+				Hostname: id, CpusMilli: 64_000, Memory: 64 << 30,
+				Runtimes: []*api.RuntimeFacts{{Name: api.RuntimeProcess}, {Name: api.RuntimeDocker}},
+			}),
+		}
+		joins.Go(func() (err error) {
+			all[i].Client, err = admit(ctx, client, id)
+			return err
+		})
 	}
-	return joins.Wait()
+	if err := joins.Wait(); err != nil {
+		return nil, err
+	}
+	for _, c := range all {
+		work.Go(func() { _ = session.Run(ctx, c) }) // it only ends with ctx
+	}
+	return f, nil
 }
 
 // joinAtOnce is enough for the engine to write several to its log at once.
 const joinAtOnce = 64
 
-func agent(
-	ctx context.Context, client apiconnect.ClusterServiceClient, engine, id string, start func(func()),
-) error {
+// admit admits a worker, and returns a client with its certificate.
+func admit(ctx context.Context, client apiconnect.ClusterServiceClient, id string) (*http.Client, error) {
 	key, err := ca.NewKey()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	csr, err := ca.Request(key)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r, err := client.Admit(ctx, connect.NewRequest(&api.AdmitRequest{
 		Csr: csr, NodeId: id, Name: id, Role: string(ca.Agent),
 	}))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	w, err := ca.NewWallet(ca.Credentials{Key: key, Certificate: r.Msg.Certificate, Roots: r.Msg.Roots})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	h := &http.Client{Transport: &http.Transport{TLSClientConfig: w.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true}}
-	start(func() {
-		_ = session.Run(ctx, session.Config{ // it only ends with ctx
-			NodeID: id, Name: id, Client: h, Engines: func() []string { return []string{engine} },
-			Worker: &worker{}, Network: &network{}, Logger: slog.New(slog.DiscardHandler),
-			Facts: session.NewFacts(&api.NodeFacts{
-				Hostname: id, CpusMilli: 64_000, Memory: 64 << 30,
-				Runtimes: []*api.RuntimeFacts{{Name: api.RuntimeProcess}},
-			}),
-		})
-	})
-	return nil
+	return &http.Client{Transport: &http.Transport{
+		TLSClientConfig: w.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true,
+		HTTP2: &http.HTTP2Config{SendPingTimeout: api.PingAfter},
+	}}, nil
 }
 
-// worker is that of an agent without runtimes: its tasks run at once.
-type worker struct {
-	mu      sync.Mutex
-	pending []*api.TaskStatus
-	changed wake.Signal
+// Seen returns what the agents have seen since the last reset.
+func (f *Fleet) Seen(reset bool) Seen {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	seen := f.seen
+	if seen.Missing = len(f.crashed); reset {
+		f.seen = Seen{}
+	}
+	return seen
 }
 
-func (w *worker) Assign(m *api.Assignments) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, as := range m.Tasks {
-		s := &api.TaskStatus{TaskId: as.TaskId, State: api.TaskState_TASK_STATE_RUNNING, Ready: true}
-		if as.Desired == api.TaskDesired_TASK_DESIRED_STOP {
-			s.State, s.Ready = api.TaskState_TASK_STATE_STOPPED, false
+// Crash lets a random task fail, if any runs.
+func (f *Fleet) Crash() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	first := rand.N(len(f.workers))
+	for i := range f.workers {
+		w := f.workers[(first+i)%len(f.workers)]
+		for id, s := range w.tasks {
+			if s.Ready && strings.HasPrefix(id, f.watched) {
+				slot, _, _ := strings.Cut(id, "#")
+				f.crashed[slot] = time.Now()
+				w.end(id, api.TaskState_TASK_STATE_FAILED)
+				return
+			}
 		}
-		w.pending = append(w.pending, s)
 	}
-	w.changed.Set()
 }
 
-func (w *worker) Statuses() []*api.TaskStatus {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	all := w.pending
-	w.pending = nil
-	return all
+// note records that a task was started or stopped; f.mu is held.
+func (f *Fleet) note(as *api.Assignment) {
+	if at, crashed := f.crashed[as.Slot]; crashed {
+		f.seen.Lags = append(f.seen.Lags, time.Since(at))
+		delete(f.crashed, as.Slot)
+	} else if strings.HasPrefix(as.Slot, f.watched) {
+		f.seen.Touched++
+	}
 }
-
-func (w *worker) All() []*api.TaskStatus   { return w.Statuses() }
-func (w *worker) Changed() <-chan struct{} { return w.changed.C() }
-
-func (w *worker) Exec(context.Context, string, []string) (int, string, error) {
-	return -1, "", errors.New("simulated tasks can't run commands")
-}
-
-func (w *worker) Logs(context.Context, *api.LogRequest, func(*api.LogBatch) error) error { return nil }
-
-// network applies the endpoint table at once.
-type network struct {
-	mu      sync.Mutex
-	epoch   uint64
-	changed wake.Signal
-}
-
-func (n *network) Follow(m *api.Endpoints) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.epoch = m.Epoch
-	n.changed.Set()
-}
-
-func (n *network) Followed() *api.Followed {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return &api.Followed{Epoch: n.epoch}
-}
-
-func (n *network) Changed() <-chan struct{} { return n.changed.C() }

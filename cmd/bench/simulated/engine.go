@@ -6,8 +6,12 @@ import (
 	"context"
 	"log/slog"
 	"net/http/httptest"
+	"path/filepath"
+
+	"connectrpc.com/connect"
 
 	"orch/engine"
+	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/ca"
 	"orch/engine/clusterapi"
@@ -15,16 +19,16 @@ import (
 	"orch/engine/rollout"
 )
 
-// Engine is the only engine of a new cluster.
+// Engine is an engine without an agent.
 type Engine struct {
 	*engine.Engine
 	folder *datadir.Folder
 	local  *httptest.Server
 }
 
-// NewEngine creates a cluster in dir.
+// NewEngine opens the engine in dir, or creates a cluster there. It listens at an address; "": any.
 func NewEngine(
-	ctx context.Context, dir string, evaluator clusterapi.Evaluator, strategy rollout.Strategy,
+	ctx context.Context, dir, address string, evaluator clusterapi.Evaluator, strategy rollout.Strategy,
 ) (e *Engine, err error) {
 	f, err := datadir.Open(dir)
 	if err != nil {
@@ -43,12 +47,33 @@ func NewEngine(
 		return nil, err
 	}
 	opened, err := engine.Open(ctx, engine.Config{
-		Folder: f, Wallet: w, Evaluator: evaluator, Strategy: strategy, Logger: slog.New(slog.DiscardHandler),
+		Folder: f, Wallet: w, Listen: address, Evaluator: evaluator, Strategy: strategy,
+		Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return nil, err
 	}
 	return &Engine{opened, f, httptest.NewServer(opened.Local("bench"))}, nil
+}
+
+// Join makes dir that of a further engine of a cluster, which will listen at an address.
+func Join(ctx context.Context, client apiconnect.ClusterServiceClient, dir, address string) error {
+	f, err := datadir.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	csr, err := ca.Request(f.Credentials().Key)
+	if err != nil {
+		return err
+	}
+	r, err := client.Admit(ctx, connect.NewRequest(&api.AdmitRequest{
+		Csr: csr, NodeId: f.ID, Name: filepath.Base(dir), Role: api.RoleEngine, EngineAddress: address,
+	}))
+	if err != nil {
+		return err
+	}
+	return f.SetMembership(r.Msg)
 }
 
 // Close ends the engine, after Run.

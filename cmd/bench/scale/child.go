@@ -1,0 +1,165 @@
+package scale
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/rpc"
+	"os"
+	"os/exec"
+	"runtime"
+	"runtime/pprof"
+	"sync"
+	"syscall"
+	"time"
+
+	"orch/cmd/bench/simulated"
+	"orch/engine/api"
+	"orch/engine/api/apiconnect"
+	"orch/playbooks"
+)
+
+// Each engine has a process of its own, and the agents another one. So they can be measured and killed one by one.
+
+// childName is the only argument of these processes.
+const childName = "scale-child"
+
+// IsChild reports whether this process is to run an engine or the agents.
+func IsChild(args []string) bool { return len(args) == 2 && args[1] == childName }
+
+// ChildMain serves the methods of Child until stdin ends.
+func ChildMain() error {
+	if err := rpc.Register(&Child{}); err != nil {
+		return err
+	}
+	rpc.ServeConn(pipes{os.Stdin, os.Stdout})
+	return nil
+}
+
+type pipes struct {
+	io.Reader
+	io.WriteCloser
+}
+
+// process is the parent's side of a Child.
+type process struct {
+	cmd    *exec.Cmd
+	client *rpc.Client
+}
+
+func startProcess(ctx context.Context) (*process, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	cmd := exec.CommandContext(ctx, self, childName)
+	cmd.Stderr = os.Stderr
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		return nil, err
+	}
+	return &process{cmd, rpc.NewClient(pipes{out, in})}, nil
+}
+
+func (p *process) kill() {
+	if p != nil {
+		_ = p.cmd.Process.Kill() // it may have ended
+		_ = p.cmd.Wait()
+	}
+}
+
+// Child is an engine or the agents. Its methods are those of net/rpc.
+type Child struct {
+	engine *simulated.Engine
+	fleet  *simulated.Fleet
+}
+
+// EngineArgs are the data folder of an engine, and where it listens.
+type EngineArgs struct{ Dir, Address string }
+
+// Engine starts an engine, and returns the URL of its API once it leads or follows.
+func (c *Child) Engine(a EngineArgs, url *string) (err error) {
+	ctx, ended := context.Background(), make(chan error, 1)
+	if c.engine, err = simulated.NewEngine(ctx, a.Dir, a.Address, evaluator{}, &playbooks.Worker{}); err != nil {
+		return err
+	}
+	go func() { ended <- c.engine.Run(ctx) }() // ends with the process
+	select {
+	case err = <-ended:
+	case <-c.engine.Ready():
+		*url = c.engine.URL()
+	}
+	return err
+}
+
+// Released returns whether the newest release of a stack has succeeded, or an error if it has failed. The API would
+// count all tasks for each question.
+func (c *Child) Released(stack string, done *bool) error {
+	v := c.engine.View()
+	r := v.Release(stack, v.Stack(stack).GetRelease())
+	if *done = r.GetOutcome() != ""; *done && r.Outcome != api.OutcomeSucceeded {
+		return errors.New(r.Reason)
+	}
+	return nil
+}
+
+// CPU returns the CPU time that the process has used. It starts a CPU profile in a file, unless that is "".
+func (c *Child) CPU(profile string, used *time.Duration) error {
+	var u syscall.Rusage
+	err := syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+	*used = time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	if pprof.StopCPUProfile(); err != nil || profile == "" {
+		return err
+	}
+	f, err := os.Create(profile) // closed with the process
+	if err != nil {
+		return err
+	}
+	return pprof.StartCPUProfile(f)
+}
+
+// Heap returns the bytes in use after garbage was collected, and writes a profile of them to a file, unless that is "".
+func (c *Child) Heap(profile string, used *float64) error {
+	runtime.GC()
+	runtime.GC() // also what sync.Pool still has
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	if *used = float64(m.HeapAlloc); profile == "" {
+		return nil
+	}
+	f, err := os.Create(profile)
+	if err != nil {
+		return err
+	}
+	return errors.Join(pprof.WriteHeapProfile(f), f.Close())
+}
+
+// AgentsArgs are the URL of an engine's API, the addresses of all engines, and the number of nodes.
+type AgentsArgs struct {
+	URL     string
+	Engines []string
+	Nodes   int
+}
+
+// Agents starts the agents.
+func (c *Child) Agents(a AgentsArgs, _ *bool) (err error) {
+	client := apiconnect.NewClusterServiceClient(http.DefaultClient, a.URL)
+	c.fleet, err = simulated.Agents(context.Background(), client, a.Engines, a.Nodes, stackName, &sync.WaitGroup{})
+	return err
+}
+
+// Crash lets n tasks fail.
+func (c *Child) Crash(n int, _ *bool) error {
+	for range n {
+		c.fleet.Crash()
+	}
+	return nil
+}
+
+// Seen returns what the agents have seen since the last reset.
+func (c *Child) Seen(reset bool, seen *simulated.Seen) error {
+	*seen = c.fleet.Seen(reset)
+	return nil
+}

@@ -1,0 +1,97 @@
+package scale
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/wake"
+)
+
+const rolled = `v = param("v", default = "0")
+stack("rolled", services = [
+    service("s%d" % i, image = "web:1", env = {"V": v}, replicas = 10, ports = [80],
+        update = rollout(parallelism = 2, monitor = "1s"))
+    for i in range(10)
+])`
+
+// soak lets 100 tasks crash each second. Each minute, it starts ten rollouts and kills the leader while they run. It
+// fails if a rollout does, or if tasks are touched that haven't crashed.
+func (c *cluster) soak() error {
+	c.join()
+	c.deploy(c.leader(), shapes(c.Tasks)["networks"].request())
+	c.deploy(c.leader(), c.playbook(rolled, 0))
+	wake.Sleep(c.ctx, 10*time.Second) // tasks that crash earlier are restarted with a delay
+	c.seen(true)
+	var crashing sync.WaitGroup
+	defer crashing.Wait()
+	crashing.Go(func() {
+		for next := time.Now(); wake.Sleep(c.ctx, time.Until(next)); next = next.Add(50 * time.Millisecond) {
+			call[bool](c, c.agents, "Crash", 5)
+		}
+	})
+	const format = "%-6v  %-10v  %-10v  %-8v  %-7v  %-8v  %-10v  %-8v  %-7v  %v\n"
+	fmt.Fprintf(c.Out, format, "MINUTE", "NEXT WRITE",
+		"NODES BACK", "ROLLOUTS", "RESTART", "REPLACED", "MEDIAN LAG", "LONGEST", "TOUCHED", "HEAP")
+	touched := 0
+	for minute := 1; minute <= c.Minutes; minute++ {
+		began, old := time.Now(), c.leader()
+		_, err := old.api().Apply(c.ctx, connect.NewRequest(c.playbook(rolled, minute)))
+		c.check(err)
+		wake.Sleep(c.ctx, 2*time.Second)
+		write, back := c.failover(old)
+		restart := c.start(old)
+		e := c.leader()
+		c.await(func() bool { return call[bool](c, e.process, "Released", "rolled") })
+		rollouts := time.Since(began)
+		c.cost(e, "rest", func() { wake.Sleep(c.ctx, time.Minute-rollouts) })
+		heap, seen := c.heap(e, "leader"), c.seen(true)
+		if c.ctx.Err() != nil {
+			break
+		}
+		touched += seen.Touched
+		fmt.Fprintf(c.Out, format, minute, seconds(write), seconds(back), seconds(rollouts), seconds(restart),
+			len(seen.Lags), seconds(percentile(seen.Lags, 50)), seconds(percentile(seen.Lags, 100)), seen.Touched,
+			fmt.Sprintf("%.0f MB", heap/1e6))
+	}
+	if touched > 0 {
+		c.check(errors.New("tasks were started or stopped although they had not crashed"))
+	}
+	return c.close()
+}
+
+// failover kills the leader, and returns the times until the next write, and until all nodes have their tables again.
+func (c *cluster) failover(leader *engine) (write, back time.Duration) {
+	other := c.engines[(slices.Index(c.engines, leader)+1)%len(c.engines)]
+	began := time.Now()
+	leader.kill()
+	c.await(func() bool { return c.operator(other, fmt.Sprint("o", time.Now().UnixNano())) == nil })
+	write = time.Since(began)
+	c.awaitSessions()
+	return write, time.Since(began)
+}
+
+// leader returns the leader, once all engines vote.
+func (c *cluster) leader() *engine {
+	leader := c.engines[0]
+	c.await(func() bool {
+		r, err := c.engines[0].api().Info(c.ctx, connect.NewRequest(&api.InfoRequest{}))
+		if err != nil {
+			return false
+		}
+		states := map[string]int{}
+		for _, s := range r.Msg.Engines {
+			i := slices.IndexFunc(c.engines, func(e *engine) bool { return e.Address == s.Address })
+			if states[s.State]++; s.State == api.EngineLeader && i >= 0 {
+				leader = c.engines[i]
+			}
+		}
+		return states[api.EngineLeader] == 1 && states[api.EngineVoter] == len(c.engines)-1
+	})
+	return leader
+}
