@@ -14,6 +14,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -105,14 +106,20 @@ func TestCheckRefusesATakenPort(t *testing.T) {
 	}
 }
 
+var portsGiven atomic.Int32
+
+// freePort returns a port below those that the kernel gives to any listener, such as the engine's, so it stays free.
 func freePort(t *testing.T) int {
 	t.Helper()
-	l, err := net.Listen("tcp", ":0")
-	if err != nil {
-		t.Fatal(err)
+	for port := 0; port < 12000; {
+		port = 11000 + int(portsGiven.Add(1))
+		if l, err := net.Listen("tcp", fmt.Sprint(":", port)); err == nil {
+			l.Close()
+			return port
+		}
 	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
+	t.Fatal("no free port")
+	return 0
 }
 
 func TestChronografsPoints(t *testing.T) {

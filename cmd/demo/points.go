@@ -91,9 +91,10 @@ func getJSON(ctx context.Context, url, body string, out any) error {
 		return err
 	}
 	defer resp.Body.Close()
-	decoded := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(out)
+	var text strings.Builder
+	decoded := json.NewDecoder(io.TeeReader(io.LimitReader(resp.Body, 1<<20), &text)).Decode(out)
 	if resp.StatusCode >= 300 {
-		return fmt.Errorf("%s answers %s", url, resp.Status)
+		return fmt.Errorf("%s answers %s: %.200q", url, resp.Status, text.String())
 	}
 	return decoded
 }

@@ -40,7 +40,10 @@ func escape(s string) string {
 // Line returns s as a single line: like escape, with spaces instead of tabs and line breaks.
 func Line(s string) string {
 	breaks := func(r rune) bool { return r == '\n' || r == '\t' || r == '\r' }
-	return escape(strings.Join(strings.FieldsFunc(s, breaks), " "))
+	if strings.ContainsFunc(s, breaks) {
+		s = strings.Join(strings.FieldsFunc(s, breaks), " ")
+	}
+	return escape(s)
 }
 
 // indexControl returns the index of the first byte that a terminal could interpret as control, or -1. This includes
