@@ -91,11 +91,12 @@ func TestAddressChanges(t *testing.T) {
 		old := m.address
 		m.stop(t)
 		g.put(t, fmt.Sprint("away", i))
-		l := link{g.leader(t).id, m.id}
-		before := g.dials(l)
+		rest := g.others(m) // either may lead, and that may change
+		dials := func() int { return g.dials(link{rest[0].id, m.id}) + g.dials(link{rest[1].id, m.id}) }
+		before := dials()
 		// Raft 1.7 has a data race when it logs a lost peer whose address is changing
 		// (hashicorp/raft#681).
-		eventually(t, func() bool { return g.dials(l) > before+5 })
+		eventually(t, func() bool { return dials() > before+5 })
 		m.move()
 		m.start(t)
 		if m.address == old {
