@@ -18,6 +18,7 @@ import (
 	"orch/engine/api/apiconnect"
 	"orch/engine/ca"
 	"orch/engine/clusterapi"
+	"orch/engine/dispatch"
 	"orch/engine/leaderproxy"
 	"orch/engine/packed"
 	"orch/engine/tunnel"
@@ -65,7 +66,7 @@ func (e *Engine) handlers() {
 	e.services = all
 	e.server = &http.Server{
 		Handler:           e.cfg.Wallet.Middleware(all),
-		TLSConfig:         e.cfg.Wallet.Server(),
+		TLSConfig:         dispatch.Paced(e.cfg.Wallet.Server()),
 		ConnContext:       ca.ConnContext,
 		ReadHeaderTimeout: 10 * time.Second,
 		ErrorLog:          slog.NewLogLogger(e.cfg.Logger.Handler(), slog.LevelDebug),

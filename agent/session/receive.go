@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"orch/engine/api"
-	"orch/engine/packed"
 )
 
 // maxUnread is how many received messages may wait for the agent. Further ones wait in the connection.
@@ -23,20 +22,21 @@ func read(receive func() (*api.EngineMessage, error), inbox chan<- *api.EngineMe
 			return err
 		}
 		heard()
-		if m, err = packed.Unpack(m); err != nil {
-			return err
-		}
 		inbox <- m
 	}
 }
 
-// handle handles the engine's messages in order until inbox is closed.
+// handle handles the engine's messages in order until inbox is closed, or one is invalid.
 func (s *keeper) handle(
 	ctx context.Context, inbox <-chan *api.EngineMessage, work *sync.WaitGroup,
 	commands *commands, answers chan<- *api.Answer,
-) {
+) error {
 	logs := map[string]context.CancelFunc{}
 	for m := range inbox {
+		m, err := s.Unpack(m)
+		if err != nil {
+			return err
+		}
 		switch k := m.Kind.(type) {
 		case *api.EngineMessage_Membership:
 			if s.Membership != nil {
@@ -75,6 +75,7 @@ func (s *keeper) handle(
 			work.Go(func() { commands.do(ctx, k.Exec) })
 		}
 	}
+	return nil
 }
 
 // publish sends the requested logs to the engine.

@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
+	"orch/engine/packed"
 	"orch/engine/wake"
 )
 
@@ -63,7 +65,9 @@ type Config struct {
 	Refused func(reason string)
 	// Connected, if set, is called with true when a session begins, and with false when it ends.
 	Connected func(bool)
-	Logger    *slog.Logger
+	// Unpack, if set, replaces packed.Unpack. Thousands of simulated nodes can't decode all messages on one host.
+	Unpack func(*api.EngineMessage) (*api.EngineMessage, error)
+	Logger *slog.Logger
 }
 
 const (
@@ -79,6 +83,9 @@ const (
 // Run keeps the agent connected until ctx ends.
 func Run(ctx context.Context, c Config) error {
 	s := &keeper{Config: c, patience: welcomeWithin}
+	if s.Unpack == nil {
+		s.Unpack = packed.Unpack
+	}
 	defer s.closing.Wait()
 	pause, logged := firstPause, ""
 	for ctx.Err() == nil {
@@ -88,7 +95,8 @@ func Run(ctx context.Context, c Config) error {
 			break
 		}
 		if !s.welcomed.IsZero() && time.Since(s.welcomed) > maxPause {
-			pause = firstPause
+			// Heartbeats are further apart in large clusters, whose nodes shouldn't all connect during the election.
+			pause = min(max(s.every-time.Second, firstPause), maxPause)
 		}
 		s.learn(err)
 		if s.leader != "" && !s.hinted {
@@ -120,6 +128,7 @@ type keeper struct {
 
 	welcomed time.Time     // when the current engine sent its welcome; zero: not yet
 	patience time.Duration // timeout of the welcome
+	every    time.Duration // of the heartbeats in the last session
 
 	closing sync.WaitGroup // closes ended streams; one whose engine hangs must not delay the next session
 }
@@ -162,6 +171,9 @@ func (s *keeper) newClient() *http.Client {
 	t = t.Clone()
 	t.TLSNextProto = nil            // it refers to the original's connections
 	t.IdleConnTimeout = time.Second // logs may still be using the connection when the session ends
+	if c := t.TLSClientConfig; c != nil {
+		c.NextProtos = append(slices.Clip(c.NextProtos), api.SessionProtocol)
+	}
 	return &http.Client{Transport: t}
 }
 
@@ -206,7 +218,7 @@ func (s *keeper) connect(ctx context.Context, engine string) error {
 	if welcome.GetHeartbeat().AsDuration() <= 0 {
 		return errors.New("the engine did not welcome this agent")
 	}
-	s.welcomed, s.patience = time.Now(), welcomeWithin
+	s.welcomed, s.patience, s.every = time.Now(), welcomeWithin, welcome.Heartbeat.AsDuration()
 	if s.Connected != nil {
 		s.Connected(true)
 		defer s.Connected(false)
@@ -228,13 +240,19 @@ func (s *keeper) serve(
 	if s.Observed != nil {
 		work.Go(func() { s.Observed(welcome.Observed) })
 	}
-	received, answers := make(chan error, 1), make(chan *api.Answer)
+	received, answers := make(chan error, 2), make(chan *api.Answer)
 	commands := &commands{
 		run: s.Worker.Exec, slots: make(chan struct{}, maxCommands), results: make(chan *api.ExecResult),
 	}
 	inbox := make(chan *api.EngineMessage, maxUnread)
 	work.Go(func() { received <- read(stream.Receive, inbox, func() { silence.Reset(silent(every)) }) })
-	work.Go(func() { s.handle(ctx, inbox, &work, commands, answers) })
+	work.Go(func() {
+		if err := s.handle(ctx, inbox, &work, commands, answers); err != nil {
+			received <- err
+			for range inbox { // until the reader has ended
+			}
+		}
+	})
 	out := &sender{stream: stream}
 	work.Go(func() {
 		beat(ctx, every, func() error {

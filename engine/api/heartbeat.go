@@ -8,3 +8,7 @@ const (
 	// PingAfter is the silence after which the connection of a session is pinged. Heartbeats prevent that.
 	PingAfter = LongestHeartbeat * 3 / 2
 )
+
+// SessionProtocol marks the connections of sessions, so that engines can let them wait. Agents offer it by ALPN, and no
+// engine selects it.
+const SessionProtocol = "orch-session"

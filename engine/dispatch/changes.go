@@ -13,7 +13,8 @@ func (f *feed) note(d state.Delta) {
 	switch r := cmp.Or(d.After, d.Before).(type) {
 	case *api.Task:
 		before, after := sides[*api.Task](d)
-		if before.GetEpoch() != after.GetEpoch() && (state.Listed(before) || state.Listed(after)) {
+		// Once its service has lost its ports, a task leaves the table without a new epoch.
+		if was, is := state.Listed(before), state.Listed(after); was != is || is && before.Epoch != after.Epoch {
 			f.enter(r.ServiceId, privateTopics(r.ServiceId, r.Addresses)) // jobs have no addresses of their own
 			f.touch(row{taskRow, r.Id}, f.services[r.ServiceId]...)
 		}

@@ -87,7 +87,7 @@ func (f *feed) advance(v state.View, changes []state.Change, missed bool) {
 		}
 	}
 	for _, t := range v.Tasks() {
-		if state.OnNetworks(t) {
+		if state.Listed(t) {
 			f.enter(t.ServiceId, privateTopics(t.ServiceId, t.Addresses))
 		}
 	}

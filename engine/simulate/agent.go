@@ -64,11 +64,10 @@ func (a *agent) step(w *World) (worked bool, err error) {
 	report := &api.ReportStatus{NodeId: a.node}
 	seen := map[string]bool{}
 	for _, t := range v.TasksOn(a.node) {
-		seen[t.Id] = true
-		if !state.Live(t) {
-			delete(a.local, t.Id)
+		if !state.Live(t) || w.copied && !state.Changing(t) {
 			continue
 		}
+		seen[t.Id] = true
 		st := a.local[t.Id]
 		if st == nil {
 			st = proto.CloneOf(t.Status)

@@ -16,18 +16,16 @@ import (
 	"orch/engine/state"
 )
 
-// From returns a world that is a copy of a cluster.
+// From returns a world that is a copy of a cluster. Tasks that serve there go on until they are stopped.
 func From(v state.View, now time.Time) *World {
 	w := empty(now)
-	w.State, w.index = v.Fork(), v.Index()
+	w.State, w.index, w.copied = v.Fork(), v.Index(), true
+	changing := v.ChangingByNode()
 	for _, n := range v.Nodes() {
-		a := &agent{node: n.Id, down: n.Status == api.NodeDown, local: map[string]*api.TaskStatus{}}
-		for _, t := range v.TasksOn(n.Id) {
-			if state.Live(t) {
-				a.local[t.Id] = proto.CloneOf(t.Status)
-			}
+		w.agents[n.Id] = &agent{node: n.Id, down: n.Status == api.NodeDown, local: map[string]*api.TaskStatus{}}
+		if changing[n.Id] > 0 {
+			w.roused[n.Id] = true
 		}
-		w.agents[n.Id], w.roused[n.Id] = a, true
 	}
 	return w
 }
@@ -67,7 +65,7 @@ func Ahead(
 		for _, d := range deltas {
 			note(v, made, d)
 		}
-		return nil
+		return ctx.Err()
 	}
 	r, err := w.Propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: p}})
 	if err != nil {
@@ -116,8 +114,8 @@ func note(v state.View, made map[string]*api.PlannedTask, d state.Delta) {
 	t := made[after.SlotId]
 	if before == nil {
 		t = &api.PlannedTask{Slot: after.SlotId}
-		for _, old := range v.TasksOf(after.ServiceId) {
-			if old.SlotId == after.SlotId && old.Id != after.Id && state.Live(old) {
+		for _, old := range v.TasksIn(after.SlotId) {
+			if old.Id != after.Id && state.Live(old) {
 				t.Replaces = old.Id
 			}
 		}

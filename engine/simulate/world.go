@@ -48,6 +48,7 @@ type World struct {
 
 	index  uint64
 	agents map[string]*agent // by node id
+	copied bool              // from a cluster, see From
 	roused map[string]bool   // nodes whose tasks have changed since their agents looked
 	holds  map[string]api.TaskState
 	broken map[string]broken

@@ -9,6 +9,7 @@ import (
 var (
 	liveTasksByNode    = countByNode(Live, func(*api.Task) string { return "" })
 	liveTasksByService = countByNode(Live, (*api.Task).GetServiceId)
+	changingByNode     = countByNode(Changing, func(*api.Task) string { return "" })
 
 	failuresByVersion = countByNode(func(t *api.Task) bool {
 		return t.Status.GetState() == api.TaskState_TASK_STATE_FAILED
@@ -43,3 +44,11 @@ func (v View) FailuresByNode(service, version string) (failures, hostFaults map[
 	prefix := VersionID(service, version) + " "
 	return v.db.Counts(failuresByVersion, prefix), v.db.Counts(hostFaultsByVersion, prefix)
 }
+
+// Changing reports whether a task's status is expected to change: it starts, stops or reloads, or is that of a job.
+func Changing(t *api.Task) bool {
+	return Live(t) && (!Serving(t) || t.Run > 0 || t.Revision.GetId() != t.Status.Revision)
+}
+
+// ChangingByNode returns the numbers of such tasks, by node id.
+func (v View) ChangingByNode() map[string]int { return v.db.Counts(changingByNode, " ") }

@@ -21,7 +21,7 @@ type Config struct {
 	NodeID  string // raft's server id
 	Address string // host:port where others reach this engine; "": the layer's address
 	Layer   raft.StreamLayer
-	Timing  Timing // zero: 500, 500 and 250 ms
+	Timing  Timing // zero: 500 ms each
 	Key     []byte // 32 bytes, encrypts the log and snapshots on the disk; nil: no encryption
 	Logger  *slog.Logger
 	// TrailingLogs is the number of entries kept after a snapshot; 0: 10240.
@@ -40,7 +40,7 @@ type Config struct {
 // extended to up to twice as long.
 type Timing struct{ Heartbeat, Election, Lease time.Duration }
 
-var defaultTiming = Timing{500 * time.Millisecond, 500 * time.Millisecond, 250 * time.Millisecond}
+var defaultTiming = Timing{500 * time.Millisecond, 500 * time.Millisecond, 500 * time.Millisecond}
 
 // Store is one engine's replica of the state.
 type Store struct {

@@ -127,11 +127,27 @@ func (c *cluster) await(done func() bool) {
 	}
 }
 
-// deploy makes a release, and waits until it has succeeded.
+// apply makes a release, and returns its stack. Like the CLI, it retries while the leader changes.
+func (c *cluster) apply(e *engine, request *api.ApplyRequest) (stack string) {
+	c.await(func() bool {
+		r, err := e.api().Apply(c.ctx, connect.NewRequest(request))
+		if connect.CodeOf(err) == connect.CodeUnavailable {
+			fmt.Fprintf(os.Stderr, "bench: %s: %v; retrying\n", c.name, err)
+		} else if c.check(err) {
+			stack = r.Msg.Stack
+		}
+		return stack != ""
+	})
+	return stack
+}
+
+// awaitRelease waits until the newest release of a stack has succeeded.
+func (c *cluster) awaitRelease(e *engine, stack string) {
+	c.await(func() bool { return call[bool](c, e.process, "Released", stack) })
+}
+
 func (c *cluster) deploy(e *engine, request *api.ApplyRequest) {
-	if r, err := e.api().Apply(c.ctx, connect.NewRequest(request)); c.check(err) {
-		c.await(func() bool { return call[bool](c, e.process, "Released", r.Msg.Stack) })
-	}
+	c.awaitRelease(e, c.apply(e, request))
 }
 
 // playbook returns the request that deploys a playbook with its parameter v.

@@ -41,15 +41,15 @@ func (c *cluster) soak() error {
 	touched := 0
 	for minute := 1; minute <= c.Minutes; minute++ {
 		began, old := time.Now(), c.leader()
-		_, err := old.api().Apply(c.ctx, connect.NewRequest(c.playbook(rolled, minute)))
-		c.check(err)
+		var stack string
+		c.cost(old, "apply", func() { stack = c.apply(old, c.playbook(rolled, minute)) })
 		wake.Sleep(c.ctx, 2*time.Second)
 		write, back := c.failover(old)
 		restart := c.start(old)
 		e := c.leader()
-		c.await(func() bool { return call[bool](c, e.process, "Released", "rolled") })
+		c.cost(e, "rollouts", func() { c.awaitRelease(e, stack) })
 		rollouts := time.Since(began)
-		c.cost(e, "rest", func() { wake.Sleep(c.ctx, time.Minute-rollouts) })
+		wake.Sleep(c.ctx, time.Minute-rollouts)
 		heap, seen := c.heap(e, "leader"), c.seen(true)
 		if c.ctx.Err() != nil {
 			break

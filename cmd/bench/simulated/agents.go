@@ -54,7 +54,7 @@ func Agents(
 		id := fmt.Sprintf("node-%05d", i)
 		all[i] = session.Config{
 			NodeID: id, Name: id, Engines: func() []string { return engines },
-			Worker: w, Network: &network{fleet: f}, Logger: slog.New(slog.DiscardHandler),
+			Worker: w, Network: &network{}, Unpack: f.unpack, Logger: slog.New(slog.DiscardHandler),
 			Answer: func(context.Context, *api.Ask) *api.Answer { return &api.Answer{Error: "it is simulated"} },
 			Facts: session.NewFacts(&api.NodeFacts{
 				Hostname: id, CpusMilli: 64_000, Memory: 64 << 30,

@@ -4,8 +4,10 @@ package simulated
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 
 	"connectrpc.com/connect"
@@ -27,6 +29,7 @@ type Engine struct {
 }
 
 // NewEngine opens the engine in dir, or creates a cluster there. It listens at an address; "": any.
+// With BENCH_LOG=1, it prints its warnings.
 func NewEngine(
 	ctx context.Context, dir, address string, evaluator clusterapi.Evaluator, strategy rollout.Strategy,
 ) (e *Engine, err error) {
@@ -46,9 +49,13 @@ func NewEngine(
 	if err != nil {
 		return nil, err
 	}
+	log := io.Discard
+	if os.Getenv("BENCH_LOG") != "" {
+		log = os.Stderr
+	}
 	opened, err := engine.Open(ctx, engine.Config{
 		Folder: f, Wallet: w, Listen: address, Evaluator: evaluator, Strategy: strategy,
-		Logger: slog.New(slog.DiscardHandler),
+		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if err != nil {
 		return nil, err

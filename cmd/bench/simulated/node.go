@@ -81,7 +81,6 @@ func (w *worker) Logs(context.Context, *api.LogRequest, func(*api.LogBatch) erro
 
 // network applies the endpoint table at once. It implements session.Network.
 type network struct {
-	fleet   *Fleet
 	epoch   atomic.Uint64
 	changed wake.Signal
 }
@@ -89,14 +88,6 @@ type network struct {
 func (n *network) Follow(m *api.Endpoints) {
 	n.epoch.Store(m.Epoch)
 	n.changed.Set()
-	n.fleet.mu.Lock()
-	defer n.fleet.mu.Unlock()
-	seen, rows := &n.fleet.seen, len(m.Endpoints)+len(m.RemovedEndpoints)
-	if seen.Endpoints += rows; m.Full {
-		seen.Synced++
-	} else if rows > 0 {
-		seen.Updates++
-	}
 }
 
 func (n *network) Followed() *api.Followed  { return &api.Followed{Epoch: n.epoch.Load()} }
