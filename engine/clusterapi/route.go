@@ -148,12 +148,31 @@ func routeSettings(v state.View) *api.RouteSettingsStatus {
 	if out.Settings.Dns != nil {
 		out.Settings.Dns.Key = nil
 	}
+	if t := out.Settings.Tracing; t != nil {
+		t.Url = withoutCredentials(t.Url)
+	}
 	for _, i := range v.Issuers() {
 		i = proto.CloneOf(i)
 		i.Key = nil
 		out.Issuers = append(out.Issuers, i)
 	}
 	return out
+}
+
+// withoutCredentials returns a URL with its user and its query masked, as they may be tokens.
+func withoutCredentials(address string) string {
+	const mask = "xxxxx"
+	u, err := url.Parse(address)
+	if err != nil {
+		return mask
+	}
+	if u.User != nil {
+		u.User = url.User(mask)
+	}
+	if u.RawQuery != "" {
+		u.RawQuery = mask
+	}
+	return u.String()
 }
 
 // SetRouteSettings changes how the cluster serves routes.
