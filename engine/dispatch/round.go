@@ -29,7 +29,7 @@ func (d *Dispatcher) round(f *feed, changes []state.Change, missed bool) int {
 		s.tables, s.paused, woken[s] = nil, d.turned[s.node], true
 	}
 	for node, frames := range updates {
-		if s := d.sessions[node]; s != nil && !s.paused {
+		if s := d.sessions[node]; s != nil && s.follows && !s.paused {
 			d.queueTable(s, frames, f.epoch)
 			woken[s] = true
 		}

@@ -4,6 +4,7 @@ package packed
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -19,7 +20,8 @@ const Least = 1024
 // Both may be used concurrently for whole messages. Most processes of orch need neither.
 var (
 	encoder = sync.OnceValue(func() *zstd.Encoder {
-		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest)) // fails only on wrong options
+		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), // fails only on wrong options
+			zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), 4))) // each keeps its buffers
 		return e
 	})
 	decoder = sync.OnceValue(func() *zstd.Decoder {

@@ -34,7 +34,7 @@ func (s *service) numbers() []int {
 	switch {
 	case top == len(have) && len(have) <= want && len(taken) == 0: // 1 to top
 		have = have[:0]
-		for i := range want {
+		for i := range min(want, top+s.slotsAtOnce()+1) { // one more than this plan adds, so that another follows
 			have = append(have, i+1)
 		}
 		return have
@@ -71,6 +71,11 @@ func (s *service) fewer(have []int, want int) []int {
 		gone[idle[len(idle)-1]] = true
 		idle = idle[:len(idle)-1]
 	}
+	if len(s.svc.Spec.GetPlacement().GetSpread()) == 0 {
+		for _, n := range topDown(places)[:len(have)-len(gone)-want] {
+			gone[n] = true
+		}
+	}
 	for len(have)-len(gone) > want {
 		p := slices.MaxFunc(places, func(a, b *place) int {
 			for i := range a.around {
@@ -90,6 +95,26 @@ func (s *service) fewer(have []int, want int) []int {
 		}
 	}
 	return slices.DeleteFunc(have, func(n int) bool { return gone[n] })
+}
+
+// topDown returns the numbers of the slots in the order in which they go when only nodes count. That is faster than
+// looking for the fullest node each time.
+func topDown(places []*place) []int {
+	var layers [][]int // the first slot of each node, the second, and so on
+	for _, p := range places {
+		for i, n := range p.slots {
+			if i == len(layers) {
+				layers = append(layers, nil)
+			}
+			layers[i] = append(layers[i], n)
+		}
+	}
+	for _, layer := range layers {
+		slices.Sort(layer)
+	}
+	all := slices.Concat(layers...)
+	slices.Reverse(all)
+	return all
 }
 
 // places groups slots by the node where they serve; idle ones don't serve, have to leave their node, or share it only
