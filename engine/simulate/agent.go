@@ -64,7 +64,7 @@ func (a *agent) step(w *World) (worked bool, err error) {
 	report := &api.ReportStatus{NodeId: a.node}
 	seen := map[string]bool{}
 	for _, t := range v.TasksOn(a.node) {
-		if !state.Live(t) || w.copied && !state.Changing(t) {
+		if !state.Live(t) || w.flawless && !state.Changing(t) {
 			continue
 		}
 		seen[t.Id] = true

@@ -16,16 +16,33 @@ import (
 	"orch/engine/state"
 )
 
-// From returns a world that is a copy of a cluster. Tasks that serve there go on until they are stopped.
+// From returns a world that is a copy of a cluster.
 func From(v state.View, now time.Time) *World {
+	w := fork(v, now)
+	for _, t := range v.Tasks() {
+		if a := w.agents[t.NodeId]; a != nil && state.Live(t) {
+			a.local[t.Id] = proto.CloneOf(t.Status)
+		}
+	}
+	w.rouseAll()
+	return w
+}
+
+// flawless is like From for a world in which nothing fails. So its agents needn't look at tasks that serve.
+func flawless(v state.View, s rollout.Strategy, now time.Time) *World {
+	w := fork(v, now)
+	w.Strategy, w.Prober, w.JobsEnd, w.Quick, w.flawless = s, Good{}, true, true, true
+	for node := range v.ChangingByNode() {
+		w.roused[node] = true
+	}
+	return w
+}
+
+func fork(v state.View, now time.Time) *World {
 	w := empty(now)
-	w.State, w.index, w.copied = v.Fork(), v.Index(), true
-	changing := v.ChangingByNode()
+	w.State, w.index = v.Fork(), v.Index()
 	for _, n := range v.Nodes() {
 		w.agents[n.Id] = &agent{node: n.Id, down: n.Status == api.NodeDown, local: map[string]*api.TaskStatus{}}
-		if changing[n.Id] > 0 {
-			w.roused[n.Id] = true
-		}
 	}
 	return w
 }
@@ -51,8 +68,7 @@ const (
 func Ahead(
 	ctx context.Context, v state.View, p *api.PutRelease, s rollout.Strategy, now time.Time,
 ) (rollouts []*api.PlannedRollout, tasks []*api.PlannedTask, err error) {
-	w := From(v, now)
-	w.Strategy, w.Prober, w.JobsEnd, w.Quick = s, Good{}, true, true
+	w := flawless(v, s, now)
 	stack := p.Release.Stack
 	w.Choose = func(v state.View, _ time.Time) (ids []string) {
 		for _, s := range v.ServicesOf(stack) {

@@ -18,8 +18,7 @@ const lossWithin = 10 * time.Minute
 func Loss(
 	ctx context.Context, v state.View, node string, s rollout.Strategy, now time.Time,
 ) (tasks []*api.PlannedTask, takes time.Duration, err error) {
-	w := From(v, now)
-	w.Strategy, w.Prober, w.JobsEnd, w.Quick = s, Good{}, true, true
+	w := flawless(v, s, now)
 	made := map[string]*api.PlannedTask{}
 	w.Committed = func(v state.View, deltas []state.Delta) error {
 		for _, d := range deltas {

@@ -46,14 +46,14 @@ type World struct {
 	// Entries is how many entries were committed.
 	Entries int
 
-	index  uint64
-	agents map[string]*agent // by node id
-	copied bool              // from a cluster, see From
-	roused map[string]bool   // nodes whose tasks have changed since their agents looked
-	holds  map[string]api.TaskState
-	broken map[string]broken
-	faults map[string]string // by node id
-	wake   time.Time
+	index    uint64
+	agents   map[string]*agent // by node id
+	flawless bool              // nothing fails
+	roused   map[string]bool   // nodes whose tasks have changed since their agents looked
+	holds    map[string]api.TaskState
+	broken   map[string]broken
+	faults   map[string]string // by node id
+	wake     time.Time
 }
 
 // Epoch is when the time of a new world starts: at noon of a Tuesday.
