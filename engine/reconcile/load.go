@@ -18,6 +18,7 @@ type quietSlots struct {
 	all      int
 	out      int // whose tasks are not in rotation
 	starting int // of these, whose tasks don't serve
+	top      int // of a service that grows: its slots, also the others, are 1 to top
 }
 
 // Focus names the slots that the next plan of a service has to read. Its owner must call Touch for each slot whose row,
@@ -80,7 +81,7 @@ func (s *service) load(slot *api.Slot, tasks []*api.Task) {
 }
 
 // loadBusy loads the slots that aren't quiet. It loads none, and returns false, unless the service is replicated, runs,
-// follows no other, and has as many slots as it wants.
+// follows no other, and has as many slots as it wants, or only the first of them.
 func (s *service) loadBusy(f *Focus) bool {
 	if s.svc.Spec.Mode != api.ModeReplicated || s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() ||
 		s.svc.Spec.GetPlacement().GetNear() != "" {
@@ -95,9 +96,13 @@ func (s *service) loadBusy(f *Focus) bool {
 	var busy []*api.Slot
 	var theirs [][]*api.Task
 	quiet, have, quietTask := quietSlots{all: int(s.svc.Spec.Replicas)}, 0, s.quietTasks()
+	read, top := 0, "0"
 	for slot, tasks := range slots {
 		var t *api.Task
-		if numbered(slot) {
+		if read++; numbered(slot) {
+			if state.CompareSlots(slot.Key, top) > 0 {
+				top = slot.Key
+			}
 			if have, t = have+1, quietTask(slot, tasks); t == nil {
 				quiet.all--
 			}
@@ -117,7 +122,11 @@ func (s *service) loadBusy(f *Focus) bool {
 		}
 		next.Touch(slot.Id)
 	}
-	if !focused && have != int(s.svc.Spec.Replicas) {
+	switch lacking := int(s.svc.Spec.Replicas) - have; {
+	case focused || lacking == 0:
+	case lacking > 0 && read == have && top == strconv.Itoa(have):
+		quiet.all, quiet.top, next = quiet.all-lacking, have, nil
+	default:
 		return false
 	}
 	for i, slot := range busy {

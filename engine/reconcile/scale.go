@@ -30,12 +30,12 @@ func (s *service) numbers() []int {
 			top = max(top, n)
 		}
 	}
-	want := int(s.svc.Spec.Replicas) - s.quiet.all // with quiet slots, there are as many as wanted
+	want := int(s.svc.Spec.Replicas) - s.quiet.all
 	switch {
-	case top == len(have) && len(have) <= want && len(taken) == 0: // 1 to top
-		have = have[:0]
-		for i := range min(want, top+s.slotsAtOnce()+1) { // one more than this plan adds, so that another follows
-			have = append(have, i+1)
+	case s.quiet.top > 0, top == len(have) && len(have) <= want && len(taken) == 0: // 1 to top
+		slices.Sort(have)
+		for i := range min(want-len(have), s.slotsAtOnce()+1) { // one more than this plan adds, so that another follows
+			have = append(have, max(top, s.quiet.top)+i+1)
 		}
 		return have
 	case len(have) > want:

@@ -14,7 +14,7 @@ import (
 
 // slotsAtOnce bounds how many slots one plan adds, so that a mistaken count can be corrected while it is being carried
 // out. A large service may double at once: each plan looks at all of its tasks.
-func (s *service) slotsAtOnce() int { return max(2000, len(s.slotIDs)) }
+func (s *service) slotsAtOnce() int { return max(2000, len(s.slotIDs)+s.quiet.all) }
 
 // slots brings the set of slots to the declared one, then converges each slot.
 func (s *service) slots() {
