@@ -2,6 +2,7 @@ package store
 
 import (
 	"sync/atomic"
+	"time"
 
 	"orch/engine/wake"
 )
@@ -18,22 +19,31 @@ type growth struct {
 	due   wake.Signal
 }
 
-// large reports whether a snapshot is worth its cost, which grows with the state.
-func (s *Store) large() bool {
-	_, tasks := s.View().Size()
-	return s.growth.bytes.Load() > int64(max(leastReplay, tasks*bytesPerTask/2))
-}
+// A log that grows by less than calmGrowth bytes in calmFor is calm.
+const (
+	calmFor    = 2 * time.Second
+	calmGrowth = 1 << 20
+)
 
-// compact writes a snapshot whenever the log has grown large, until the store is closed.
+// compact writes a snapshot whenever the log has grown by leastReplay, until the store is closed. As its cost grows
+// with the state, it waits until the log is calm, or as large as the snapshot would be.
 func (s *Store) compact() {
 	for {
 		select {
 		case <-s.resign.end:
 			return
 		case <-s.growth.due.C():
-			if s.large() {
-				_ = s.Snapshot() // raft logs it, and tries again by itself
-			}
+		}
+		before := s.growth.bytes.Load()
+		select {
+		case <-s.resign.end:
+			return
+		case <-time.After(calmFor):
+		}
+		_, tasks := s.View().Size()
+		now := s.growth.bytes.Load()
+		if now > leastReplay && s.Replayed() && (now-before < calmGrowth || now > int64(tasks*bytesPerTask)) {
+			_ = s.Snapshot() // raft logs it, and tries again by itself
 		}
 	}
 }

@@ -23,7 +23,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if len(r.Deltas) > 0 {
 		f.s.notify(state.Change{Index: l.Index, Time: c.Time.AsTime(), Deltas: r.Deltas})
 	}
-	if f.s.growth.bytes.Add(int64(len(l.Data))); f.s.large() {
+	if f.s.growth.bytes.Add(int64(len(l.Data))) > leastReplay {
 		f.s.growth.due.Set()
 	}
 	return &r
