@@ -76,20 +76,21 @@ func (s *State) Restore(from io.Reader) error {
 	if header.Format != snapshotFormat {
 		return fmt.Errorf("the snapshot has format %d; this engine reads %d", header.Format, snapshotFormat)
 	}
-	// Decoding rows takes about as long as inserting them, so both run side by side.
-	txn, batches := schema.Empty().Begin(), make(chan []*api.Record, 16)
-	var err error
-	go func() {
-		defer close(batches)
-		err = in.records(batches)
-	}()
-	for batch := range batches {
-		for _, rec := range batch {
-			txn.Load(rowOf(rec))
+	txn, shared := schema.Empty().Begin(), interner{}
+	for {
+		rec := &api.Record{}
+		if err := in.message(&buf, rec); err != nil {
+			return fmt.Errorf("the snapshot is corrupt: %w", err)
 		}
-	}
-	if err != nil {
-		return fmt.Errorf("the snapshot is corrupt: %w", err)
+		if rec.Row == nil {
+			break
+		}
+		table, row := rowOf(rec)
+		if table.ID(row) == "" {
+			return errors.New("the snapshot is corrupt: a row has no id")
+		}
+		shared.row(row)
+		txn.Load(table, row)
 	}
 	want := sum.Sum(nil)
 	got := make([]byte, 4)
@@ -123,31 +124,6 @@ func (s *summing) ReadByte() (byte, error) {
 		s.sum.Write([]byte{b})
 	}
 	return b, err
-}
-
-// records sends the records before the empty one, in batches.
-func (s *summing) records(to chan<- []*api.Record) error {
-	var buf bytes.Buffer
-	var batch []*api.Record
-	for shared := (interner{}); ; {
-		rec := &api.Record{}
-		if err := s.message(&buf, rec); err != nil {
-			return err
-		}
-		if rec.Row == nil {
-			to <- batch
-			return nil
-		}
-		table, row := rowOf(rec)
-		if table.ID(row) == "" {
-			return errors.New("a row has no id")
-		}
-		shared.row(row)
-		if batch = append(batch, rec); len(batch) == 1024 {
-			to <- batch
-			batch = nil
-		}
-	}
 }
 
 // message reads a length-delimited message. A corrupt length takes no more memory than there are
