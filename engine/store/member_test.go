@@ -130,6 +130,7 @@ func newGroup(t testing.TB, timing store.Timing, ids ...string) *group {
 		t.Fatal(err)
 	}
 	g := &group{network: newNetwork(), authority: a, timing: timing}
+	t.TempDir() // the first call registers the removal of all folders, which has to come after the members stop
 	t.Cleanup(func() {
 		g.heal()
 		for _, m := range g.all {
