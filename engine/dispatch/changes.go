@@ -66,7 +66,7 @@ func (f *feed) note(d state.Delta) {
 	}
 }
 
-// sides returns a row before and after a change; nil where there is none.
+// sides returns a row before and after a change. before is nil for a new row, after for a deleted one.
 func sides[T any](d state.Delta) (before, after T) {
 	before, _ = d.Before.(T)
 	after, _ = d.After.(T)

@@ -31,7 +31,7 @@ const (
 	routingRow // what all routes have in common
 )
 
-// table returns rows as the view has them, or their removal. Only nodes that serve routes (edge) get those of services.
+// table returns rows as the view has them, or their removal. Services have their routes only with edge.
 func (a assigner) table(rows []row, edge bool) *api.Endpoints {
 	v, m := a.view, &api.Endpoints{}
 	for _, r := range rows {

@@ -35,15 +35,19 @@ func Pack(m *api.EngineMessage) *api.EngineMessage {
 	if proto.Size(m) < Least {
 		return m
 	}
-	return Join([]Frame{NewFrame(m)})
+	b, err := proto.Marshal(m)
+	if err != nil {
+		return m // sending it fails, too
+	}
+	return Join([]Frame{encoder().EncodeAll(b, nil)})
 }
 
 // Frame is a compressed part of a message.
 type Frame []byte
 
-// NewFrame compresses m.
+// NewFrame compresses m, whose strings must be valid UTF-8, as those from the raft log are.
 func NewFrame(m *api.EngineMessage) Frame {
-	b, _ := proto.Marshal(m) // fails only on invalid UTF-8, which can't pass the raft log
+	b, _ := proto.Marshal(m) // fails only on invalid UTF-8
 	return encoder().EncodeAll(b, nil)
 }
 
