@@ -42,7 +42,7 @@ stack("long", services = [
     service("s%d" % i, command = ["true"], env = {"V": v}, update = rollout(strategy = long))
     for i in range(4)
 ])`
-	probeStar = `stack("probe", services = [service("web", command = ["true"])])`
+	probeStar = `stack("probe", services = [service("web", command = ["true"], update = rollout(monitor = "0s"))])`
 )
 
 // rollouts measures a thousand rollouts at once on one engine. The strategies run in
