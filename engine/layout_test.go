@@ -164,7 +164,6 @@ var banned = []struct {
 		"go.starlark.net", []string{"builtins", "playbooks", "playbooks/analysis", "playbooks/playtest", "cmd/orch"},
 		"Starlark never runs where state is changed",
 	},
-	{"github.com/tidwall/btree", []string{"engine/rows"}, "rows are reached through state.View"},
 	{"pgregory.net/rapid", []string{"engine/script"}, "it is for tests"},
 	{"text/tabwriter", []string{
 		"cmd/internal/show", "cmd/bench", "cmd/bench/network", "cmd/bench/cluster", "cmd/bench/scale"},

@@ -148,8 +148,11 @@ func (b busy) TasksOf(service string) []*api.Task { return b.tasks[service] }
 // place chooses nodes for the tasks of all plans, then for those that should leave theirs, and
 // merges the plans into entries.
 func (p *planner) place() {
-	var requests []schedule.Request
-	var owner []int
+	n := 0
+	for _, pl := range p.plans {
+		n += len(pl.plan.Place) + len(pl.plan.Moves)
+	}
+	requests, owner := make([]schedule.Request, 0, n), make([]int, 0, n)
 	cluster := busy{p.view, map[string][]*api.Task{}}
 	for i, pl := range p.plans {
 		cluster.tasks[pl.svc.Id] = pl.plan.Tasks

@@ -37,11 +37,7 @@ func reassigned(before, after *api.Task) bool {
 
 // all returns the ids of the tasks that were sent, and of those that a node has now.
 func (known sentTasks) all(v state.View, node string) []string {
-	ids := slices.Collect(maps.Keys(known))
-	for _, t := range v.TasksOn(node) {
-		ids = append(ids, t.Id)
-	}
-	return ids
+	return slices.AppendSeq(slices.Collect(maps.Keys(known)), v.TaskIDsOn(node))
 }
 
 // update returns the assignments that bring the agent of a node up to date with the tasks given by id.

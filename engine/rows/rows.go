@@ -7,14 +7,7 @@ import (
 	"iter"
 	"strings"
 	"sync/atomic"
-
-	"github.com/tidwall/btree"
 )
-
-// degree is half of the rows in a node of a tree. A change of one row copies a node on each level.
-const degree = 16
-
-type tree = btree.Map[string, any]
 
 // Schema declares tables. The zero value has none. It must not change once it has a DB.
 type Schema struct{ trees int }
@@ -27,10 +20,12 @@ type Table struct {
 	counts  []*Count
 }
 
-// Index finds the rows of a table by keys, which needn't be unique.
+// Index finds the rows of a table by keys, which needn't be unique. It only has their ids, so a write that leaves a
+// row's keys as they are doesn't change it.
 type Index struct {
-	tree int
-	keys func(any) []string
+	tree  int
+	table *Table
+	keys  func(any) []string
 }
 
 // Count counts the rows of a table by a key.
@@ -48,7 +43,7 @@ func NewTable[T any](s *Schema, id func(T) string) *Table {
 
 // NewIndex declares an index. A row may have any number of keys, without the byte 0.
 func NewIndex[T any](s *Schema, t *Table, keys func(T) []string) *Index {
-	x := &Index{s.next(), func(row any) []string {
+	x := &Index{s.next(), t, func(row any) []string {
 		if row == nil {
 			return nil
 		}
@@ -75,18 +70,12 @@ func (t *Table) ID(row any) string { return t.id(row) }
 
 // DB is the rows at one moment.
 type DB struct {
-	trees []*tree
+	trees []tree
 	reads *atomic.Int64 // may be nil
 }
 
 // Empty returns a DB without rows.
-func (s *Schema) Empty() *DB {
-	db := &DB{}
-	for range s.trees {
-		db.trees = append(db.trees, btree.NewMap[string, any](degree))
-	}
-	return db
-}
+func (s *Schema) Empty() *DB { return &DB{trees: make([]tree, s.trees)} }
 
 // Metered returns the same rows in a DB that adds each row that it returns to reads, as do those that result from it.
 func (db *DB) Metered(reads *atomic.Int64) *DB { return &DB{db.trees, reads} }
@@ -99,31 +88,24 @@ func (db *DB) read(row any) any {
 }
 
 // Get returns a row by its id, or nil.
-func (db *DB) Get(t *Table, id string) any {
-	row, _ := db.trees[t.tree].Get(id)
-	return db.read(row)
-}
+func (db *DB) Get(t *Table, id string) any { return db.read(db.trees[t.tree].get(id)) }
 
 // Last returns the row with the highest id, or nil.
-func (db *DB) Last(t *Table) any {
-	_, row, _ := db.trees[t.tree].Max()
-	return db.read(row)
-}
+func (db *DB) Last(t *Table) any { return db.read(db.trees[t.tree].last()) }
 
 // Len returns the number of rows in a table.
-func (db *DB) Len(t *Table) int { return db.trees[t.tree].Len() }
+func (db *DB) Len(t *Table) int { return db.trees[t.tree].len }
 
 // Count returns the number of rows with a key.
 func (db *DB) Count(c *Count, key string) int {
-	value, _ := db.trees[c.tree].Get(key)
-	n, _ := value.(int)
+	n, _ := db.trees[c.tree].get(key).(int)
 	return n
 }
 
 // Counts returns the counts whose keys start with prefix, by the rest of their keys. None is 0.
 func (db *DB) Counts(c *Count, prefix string) map[string]int {
 	all := map[string]int{}
-	db.trees[c.tree].Ascend(prefix, func(key string, n any) bool {
+	db.trees[c.tree].ascend(prefix, func(key string, n any) bool {
 		rest, ok := strings.CutPrefix(key, prefix)
 		if ok {
 			all[rest] = db.read(n).(int)
@@ -134,17 +116,30 @@ func (db *DB) Counts(c *Count, prefix string) map[string]int {
 }
 
 // Prefix returns the rows whose ids start with prefix, by id. A transaction must not write during the iteration.
-func (db *DB) Prefix(t *Table, prefix string) iter.Seq[any] { return db.scan(t.tree, prefix) }
-
-// Find is like Prefix for the rows with a key.
-func (db *DB) Find(x *Index, key string) iter.Seq[any] { return db.scan(x.tree, entry(key, "")) }
-
-func entry(key, id string) string { return key + "\x00" + id }
-
-func (db *DB) scan(tree int, prefix string) iter.Seq[any] {
+func (db *DB) Prefix(t *Table, prefix string) iter.Seq[any] {
 	return func(yield func(any) bool) {
-		db.trees[tree].Ascend(prefix, func(key string, row any) bool {
-			return strings.HasPrefix(key, prefix) && yield(db.read(row))
+		db.trees[t.tree].ascend(prefix, func(id string, row any) bool {
+			return strings.HasPrefix(id, prefix) && yield(db.read(row))
 		})
 	}
 }
+
+// Find is like Prefix for the rows with a key.
+func (db *DB) Find(x *Index, key string) iter.Seq[any] {
+	return func(yield func(any) bool) {
+		db.IDs(x, key)(func(id string) bool { return yield(db.Get(x.table, id)) })
+	}
+}
+
+// IDs is like Find, but faster, as it only returns the ids.
+func (db *DB) IDs(x *Index, key string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		prefix := entry(key, "")
+		db.trees[x.tree].ascend(prefix, func(e string, _ any) bool {
+			id, ok := strings.CutPrefix(e, prefix)
+			return ok && yield(id)
+		})
+	}
+}
+
+func entry(key, id string) string { return key + "\x00" + id }

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"weak"
 )
 
 type row struct {
@@ -60,6 +62,24 @@ func (w twin) next(t *testing.T, r *rand.Rand) twin {
 	return twin{db, want}
 }
 
+// loaded returns the same rows from a Loader.
+func (w twin) loaded(inOrder bool) twin {
+	l, ids := schema.Load(), slices.Collect(maps.Keys(w.rows))
+	if inOrder {
+		slices.Sort(ids)
+	}
+	for _, id := range ids {
+		l.Add(table, w.rows[id])
+	}
+	return twin{l.Done(), w.rows}
+}
+
+func TestLoadRefusesAnIDTwice(t *testing.T) {
+	if l := schema.Load(); !l.Add(table, &row{id: "a"}) || l.Add(table, &row{id: "a"}) {
+		t.Error("only the first row is to be added")
+	}
+}
+
 // Indexes and counts equal those computed from all rows, in every DB, whatever was started on it at the same time.
 func TestAgainstAMap(t *testing.T) {
 	all := []twin{{schema.Empty(), map[string]any{}}}
@@ -71,6 +91,9 @@ func TestAgainstAMap(t *testing.T) {
 		}
 		work.Wait()
 		all = append(all, forks[:]...)
+		if round%3 == 0 {
+			all = append(all, forks[0].loaded(round%2 == 0))
+		}
 	}
 	for i, w := range all {
 		key, count := fmt.Sprint(i%12), 0
@@ -95,5 +118,27 @@ func TestAgainstAMap(t *testing.T) {
 			w.db.Counts(byTags, key[:1])[key[1:]] != count {
 			t.Errorf("DB %d differs for %q", i, key)
 		}
+	}
+}
+
+// Rows are created and replaced in turns, as tasks are.
+func TestReplacedRowsAreFreed(t *testing.T) {
+	db, old := schema.Empty(), []weak.Pointer[row]{}
+	for batch := range 50 {
+		for _, replaces := range []bool{false, true} {
+			x := db.Begin()
+			for i := range 1000 {
+				r := &row{fmt.Sprintf("%02d.%03d", batch, i), []string{fmt.Sprint(i % 100)}}
+				if x.Put(table, r); !replaces {
+					old = append(old, weak.Make(r))
+				}
+			}
+			db, _ = x.Commit()
+		}
+	}
+	runtime.GC()
+	kept := len(slices.DeleteFunc(old, func(p weak.Pointer[row]) bool { return p.Value() == nil }))
+	if all := db.Len(table); kept > 0 {
+		t.Errorf("%d of %d replaced rows are still in memory", kept, all)
 	}
 }

@@ -8,7 +8,7 @@ type Change struct{ Before, After any }
 // Txn is a transaction, for one goroutine. Its DB has its writes. To abort it, drop it.
 type Txn struct {
 	*DB
-	base    *DB
+	owner   *owner
 	changes []Change
 	newest  map[rowID]int // in changes
 }
@@ -20,7 +20,7 @@ type rowID struct {
 
 // Begin starts a transaction.
 func (db *DB) Begin() *Txn {
-	return &Txn{DB: &DB{slices.Clone(db.trees), db.reads}, base: db, newest: map[rowID]int{}}
+	return &Txn{DB: &DB{slices.Clone(db.trees), db.reads}, owner: &owner{}, newest: map[rowID]int{}}
 }
 
 // Put inserts or replaces a row, which must not be changed afterwards.
@@ -29,8 +29,12 @@ func (x *Txn) Put(t *Table, row any) { x.track(t, t.id(row), row) }
 // Delete deletes the row with the id of row, if there is one.
 func (x *Txn) Delete(t *Table, row any) { x.track(t, t.id(row), nil) }
 
-// Load is like Put, but isn't among the changes of Commit.
-func (x *Txn) Load(t *Table, row any) { x.write(t, t.id(row), row) }
+// Grow prepares a transaction that has no writes yet for about n of them.
+func (x *Txn) Grow(n int) {
+	if len(x.changes) == 0 {
+		x.changes, x.newest = make([]Change, 0, n), make(map[rowID]int, n)
+	}
+}
 
 // Commit ends the transaction. It returns its rows, and one change for each that was written, in the order of their
 // last writes.
@@ -50,19 +54,21 @@ func (x *Txn) track(t *Table, id string, row any) {
 // write sets the row with an id, or deletes it for nil, and returns the one before.
 func (x *Txn) write(t *Table, id string, row any) (old any) {
 	if row == nil {
-		old, _ = x.own(t.tree).Delete(id)
+		old = x.trees[t.tree].delete(x.owner, id)
 	} else {
-		old, _ = x.own(t.tree).Set(id, row)
+		old = x.trees[t.tree].set(x.owner, id, row)
 	}
 	for _, index := range t.indexes {
-		keys := index.keys(row)
-		for _, key := range index.keys(old) {
+		had, keys := index.keys(old), index.keys(row)
+		for _, key := range had {
 			if !slices.Contains(keys, key) {
-				x.own(index.tree).Delete(entry(key, id))
+				x.trees[index.tree].delete(x.owner, entry(key, id))
 			}
 		}
 		for _, key := range keys {
-			x.own(index.tree).Set(entry(key, id), row)
+			if !slices.Contains(had, key) {
+				x.trees[index.tree].set(x.owner, entry(key, id), true)
+			}
 		}
 	}
 	for _, c := range t.counts {
@@ -79,17 +85,8 @@ func (x *Txn) add(c *Count, key string, n int) {
 		return
 	}
 	if n += x.Count(c, key); n == 0 {
-		x.own(c.tree).Delete(key)
+		x.trees[c.tree].delete(x.owner, key)
 	} else {
-		x.own(c.tree).Set(key, n)
+		x.trees[c.tree].set(x.owner, key, n)
 	}
-}
-
-// own returns a tree that the transaction may write to.
-func (x *Txn) own(i int) *tree {
-	if x.trees[i] == x.base.trees[i] {
-		shared := *x.trees[i] // Copy writes to its receiver, which others read
-		x.trees[i] = shared.Copy()
-	}
-	return x.trees[i]
 }

@@ -39,9 +39,7 @@ func (w *writer) command(c *api.Command) error {
 	case *api.Command_Changes:
 		return w.changes(k.Changes)
 	case *api.Command_Reports:
-		for _, r := range k.Reports.GetReports() {
-			w.report(r)
-		}
+		w.reports(k.Reports.GetReports())
 		return nil
 	case *api.Command_PutSecret:
 		return w.putSecret(k.PutSecret)
@@ -116,6 +114,17 @@ func (w *writer) setStack(s *api.SetStack) error {
 	}
 	w.put(stackTable, st)
 	return nil
+}
+
+func (w *writer) reports(all []*api.ReportStatus) {
+	n := 0
+	for _, r := range all {
+		n += len(r.GetStatuses())
+	}
+	w.txn.Grow(n)
+	for _, r := range all {
+		w.report(r)
+	}
 }
 
 // report applies the statuses that an agent reports of its own tasks. States only advance.

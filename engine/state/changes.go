@@ -12,6 +12,7 @@ func (w *writer) changes(c *api.Changes) error {
 	if c == nil {
 		return refuse(Invalid, "there are no changes")
 	}
+	w.txn.Grow(len(c.PutSlots) + 2*len(c.Create) + len(c.Change) + len(c.DeleteTasks) + len(c.DeleteSlots))
 	for _, s := range c.PutSlots {
 		if s.GetId() != "" && w.Service(s.ServiceId) != nil {
 			w.put(slotTable, s)

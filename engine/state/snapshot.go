@@ -76,9 +76,8 @@ func (s *State) Restore(from io.Reader) error {
 	if header.Format != snapshotFormat {
 		return fmt.Errorf("the snapshot has format %d; this engine reads %d", header.Format, snapshotFormat)
 	}
-	txn, shared := schema.Empty().Begin(), interner{}
+	loader, shared, rec := schema.Load(), interner{}, &api.Record{}
 	for {
-		rec := &api.Record{}
 		if err := in.message(&buf, rec); err != nil {
 			return fmt.Errorf("the snapshot is corrupt: %w", err)
 		}
@@ -90,14 +89,16 @@ func (s *State) Restore(from io.Reader) error {
 			return errors.New("the snapshot is corrupt: a row has no id")
 		}
 		shared.row(row)
-		txn.Load(table, row)
+		if !loader.Add(table, row) {
+			return fmt.Errorf("the snapshot is corrupt: it has row %q twice", table.ID(row))
+		}
 	}
 	want := sum.Sum(nil)
 	got := make([]byte, 4)
 	if _, err := io.ReadFull(in.r, got); err != nil || string(got) != string(want) {
 		return errors.New("the snapshot is corrupt: its checksum doesn't match")
 	}
-	db, _ := txn.Commit()
+	db := loader.Done()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.db, s.index = db, header.Index
@@ -108,6 +109,7 @@ func (s *State) Restore(from io.Reader) error {
 type summing struct {
 	r   *bufio.Reader
 	sum io.Writer
+	one [1]byte // saves an allocation
 }
 
 // Read implements io.Reader.
@@ -121,7 +123,8 @@ func (s *summing) Read(p []byte) (int, error) {
 func (s *summing) ReadByte() (byte, error) {
 	b, err := s.r.ReadByte()
 	if err == nil {
-		s.sum.Write([]byte{b})
+		s.one[0] = b
+		s.sum.Write(s.one[:])
 	}
 	return b, err
 }
@@ -135,6 +138,15 @@ func (s *summing) message(buf *bytes.Buffer, m proto.Message) error {
 	}
 	if size > maxRecord {
 		return fmt.Errorf("a record of %d bytes", size)
+	}
+	if size <= uint64(s.r.Size()) { // as nearly all: it needn't be copied
+		b, err := s.r.Peek(int(size))
+		if err != nil {
+			return noEOF(err)
+		}
+		defer s.r.Discard(len(b))
+		s.sum.Write(b)
+		return proto.Unmarshal(b, m)
 	}
 	buf.Reset()
 	if _, err := io.CopyN(buf, s, int64(size)); err != nil {

@@ -151,6 +151,9 @@ func (v View) TasksOn(node string) []*api.Task {
 	return find[*api.Task](v, tasksByNode, node)
 }
 
+// TaskIDsOn returns the ids of the tasks of a node.
+func (v View) TaskIDsOn(node string) iter.Seq[string] { return v.db.IDs(tasksByNode, node) }
+
 // OpenRollouts returns the rollouts that are in progress.
 func (v View) OpenRollouts() []*api.Rollout { return find[*api.Rollout](v, rolloutsByOutcome, "") }
 

@@ -1,0 +1,180 @@
+package rows
+
+import "slices"
+
+// tree is a copy-on-write B+ tree. The zero value is empty, and an assignment copies it.
+//
+// Nodes are removed when they are empty, and never merged. The height stays logarithmic in the number of insertions:
+// Sen and Tarjan, "Deletion Without Rebalancing in Multiway Search Trees", ACM TODS 39 (1), 2014.
+type tree struct {
+	root *node
+	len  int
+}
+
+// mostKeys is the size at which a node is split. A change of one row copies a node on each level.
+const mostKeys = 32
+
+// node is a leaf, with a value for each key, or has one child more than keys: keys[i] is above all keys of children[i],
+// and above none of children[i+1].
+type node struct {
+	owner    *owner
+	keys     []string // without spare capacity, they may be shared with the node that this one is a copy of
+	values   []any
+	children []*node
+}
+
+// owner is a writer. It changes its own nodes, and copies others. It must not write once its trees have been copied.
+type owner struct {
+	ascending bool // most of its keys are above all others
+}
+
+func (o *owner) own(n *node) *node {
+	if n.owner == o {
+		return n
+	}
+	return &node{o, slices.Clip(n.keys), slices.Clone(n.values), slices.Clone(n.children)}
+}
+
+func (n *node) leaf() bool { return n.children == nil }
+
+// search returns where a key is or belongs: its index in a leaf, or else that of a child.
+func (n *node) search(key string) (i int, found bool) {
+	for end := len(n.keys); i < end; {
+		if mid := (i + end) / 2; n.keys[mid] <= key {
+			i = mid + 1
+		} else {
+			end = mid
+		}
+	}
+	if n.leaf() && i > 0 && n.keys[i-1] == key {
+		return i - 1, true
+	}
+	return i, false
+}
+
+// get returns the value of a key, or nil.
+func (t tree) get(key string) any {
+	for n := t.root; n != nil; {
+		switch i, found := n.search(key); {
+		case found:
+			return n.values[i]
+		case n.leaf():
+			return nil
+		default:
+			n = n.children[i]
+		}
+	}
+	return nil
+}
+
+// last returns the value of the highest key, or nil.
+func (t tree) last() any {
+	n := t.root
+	if n == nil {
+		return nil
+	}
+	for !n.leaf() {
+		n = n.children[len(n.children)-1]
+	}
+	return n.values[len(n.values)-1]
+}
+
+// ascend calls yield with the keys from one on, in order, until it returns false.
+func (t tree) ascend(from string, yield func(key string, value any) bool) {
+	if t.root != nil {
+		t.root.ascend(from, yield)
+	}
+}
+
+func (n *node) ascend(from string, yield func(string, any) bool) (more bool) {
+	i := 0
+	if from != "" {
+		i, _ = n.search(from)
+	}
+	for more = true; more && i < len(n.values); i++ {
+		more = yield(n.keys[i], n.values[i])
+	}
+	for ; more && i < len(n.children); i++ {
+		more, from = n.children[i].ascend(from, yield), ""
+	}
+	return more
+}
+
+// set sets a key to a value, which isn't nil, and returns the one before, or nil.
+func (t *tree) set(o *owner, key string, value any) (old any) {
+	if t.root == nil {
+		t.root = &node{owner: o}
+	}
+	t.root = o.own(t.root)
+	if old = t.root.set(key, value); old == nil {
+		t.len++
+	}
+	if len(t.root.keys) == mostKeys {
+		t.root = &node{owner: o, children: []*node{t.root}}
+		t.root.split(0)
+	}
+	return old
+}
+
+func (n *node) set(key string, value any) (old any) {
+	i, found := len(n.keys), false
+	if !n.owner.ascending || i > 0 && key <= n.keys[i-1] {
+		i, found = n.search(key)
+	}
+	switch {
+	case found:
+		old, n.values[i] = n.values[i], value
+	case n.leaf():
+		n.keys, n.values = slices.Insert(n.keys, i, key), slices.Insert(n.values, i, value)
+	default:
+		child := n.owner.own(n.children[i])
+		if n.children[i], old = child, child.set(key, value); len(child.keys) == mostKeys {
+			n.split(i)
+		}
+	}
+	return old
+}
+
+// split splits a child. Each half gets arrays of its own: a shared one would keep what the other half has replaced.
+func (n *node) split(i int) {
+	const half = mostKeys / 2
+	left, right := n.children[i], &node{owner: n.owner}
+	keys := left.keys
+	if left.keys = slices.Clone(keys[:half]); left.leaf() {
+		right.keys = slices.Clone(keys[half:])
+		left.values, right.values = slices.Clone(left.values[:half]), slices.Clone(left.values[half:])
+	} else {
+		right.keys = slices.Clone(keys[half+1:])
+		left.children, right.children = slices.Clone(left.children[:half+1]), slices.Clone(left.children[half+1:])
+	}
+	n.keys, n.children = slices.Insert(n.keys, i, keys[half]), slices.Insert(n.children, i+1, right)
+}
+
+// delete removes a key, and returns its value, or nil.
+func (t *tree) delete(o *owner, key string) (old any) {
+	if old = t.get(key); old == nil {
+		return nil
+	}
+	t.root, t.len = o.own(t.root).without(key), t.len-1
+	for t.root != nil && len(t.root.children) == 1 {
+		t.root = t.root.children[0]
+	}
+	return old
+}
+
+// without removes a key that n has, and returns n, or nil if that was its last one.
+func (n *node) without(key string) *node {
+	i, _ := n.search(key)
+	if n.leaf() {
+		n.values = slices.Delete(n.values, i, i+1)
+	} else if n.children[i] = n.owner.own(n.children[i]).without(key); n.children[i] == nil {
+		n.children, i = slices.Delete(n.children, i, i+1), max(i-1, 0)
+	} else {
+		return n
+	}
+	if len(n.values)+len(n.children) == 0 {
+		return nil
+	}
+	n.keys = slices.Concat(n.keys[:i], n.keys[i+1:])
+	return n
+}
