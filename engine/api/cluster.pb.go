@@ -1712,7 +1712,8 @@ type ListTasksRequest struct {
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`     // empty: all
 	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"` // stack/name; empty: all
 	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
-	All           bool                   `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"` // include ended tasks
+	All           bool                   `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`             // include ended tasks
+	Summaries     bool                   `protobuf:"varint,5,opt,name=summaries,proto3" json:"summaries,omitempty"` // return only those; older engines ignore this
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1775,11 +1776,19 @@ func (x *ListTasksRequest) GetAll() bool {
 	return false
 }
 
+func (x *ListTasksRequest) GetSummaries() bool {
+	if x != nil {
+		return x.Summaries
+	}
+	return false
+}
+
 type ListTasksResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tasks         []*Task                `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	NodeNames     map[string]string      `protobuf:"bytes,2,rep,name=node_names,json=nodeNames,proto3" json:"node_names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Images        map[string]string      `protobuf:"bytes,3,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by task id; without processes
+	Summaries     []*TaskSummary         `protobuf:"bytes,4,rep,name=summaries,proto3" json:"summaries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1835,6 +1844,146 @@ func (x *ListTasksResponse) GetImages() map[string]string {
 	return nil
 }
 
+func (x *ListTasksResponse) GetSummaries() []*TaskSummary {
+	if x != nil {
+		return x.Summaries
+	}
+	return nil
+}
+
+// TaskSummary is what `orch ps` shows of a task.
+type TaskSummary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // the name of its TaskState, or unreachable
+	Ready         bool                   `protobuf:"varint,3,opt,name=ready,proto3" json:"ready,omitempty"`
+	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`   // name
+	Image         string                 `protobuf:"bytes,5,opt,name=image,proto3" json:"image,omitempty"` // without its digest
+	Since         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"` // of its wait, or else its state
+	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	Deadline      *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=deadline,proto3" json:"deadline,omitempty"` // of its wait
+	Version       string                 `protobuf:"bytes,9,opt,name=version,proto3" json:"version,omitempty"`
+	Address       string                 `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
+	RuntimeId     string                 `protobuf:"bytes,11,opt,name=runtime_id,json=runtimeId,proto3" json:"runtime_id,omitempty"` // at most its first 12 characters
+	Sidecars      []*SidecarStatus       `protobuf:"bytes,12,rep,name=sidecars,proto3" json:"sidecars,omitempty"`                    // until the task has ended
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskSummary) Reset() {
+	*x = TaskSummary{}
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskSummary) ProtoMessage() {}
+
+func (x *TaskSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskSummary.ProtoReflect.Descriptor instead.
+func (*TaskSummary) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *TaskSummary) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *TaskSummary) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *TaskSummary) GetReady() bool {
+	if x != nil {
+		return x.Ready
+	}
+	return false
+}
+
+func (x *TaskSummary) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *TaskSummary) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+func (x *TaskSummary) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *TaskSummary) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *TaskSummary) GetDeadline() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Deadline
+	}
+	return nil
+}
+
+func (x *TaskSummary) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *TaskSummary) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *TaskSummary) GetRuntimeId() string {
+	if x != nil {
+		return x.RuntimeId
+	}
+	return ""
+}
+
+func (x *TaskSummary) GetSidecars() []*SidecarStatus {
+	if x != nil {
+		return x.Sidecars
+	}
+	return nil
+}
+
 type ListServicesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
@@ -1844,7 +1993,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +2005,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +2018,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListServicesRequest) GetStack() string {
@@ -1888,7 +2037,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +2049,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +2062,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListServicesResponse) GetStacks() []*StackStatus {
@@ -1931,7 +2080,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1943,7 +2092,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1956,7 +2105,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 type ListNodesResponse struct {
@@ -1970,7 +2119,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2131,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2144,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListNodesResponse) GetNodes() []*Node {
@@ -2030,7 +2179,7 @@ type GetUsageRequest struct {
 
 func (x *GetUsageRequest) Reset() {
 	*x = GetUsageRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2191,7 @@ func (x *GetUsageRequest) String() string {
 func (*GetUsageRequest) ProtoMessage() {}
 
 func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2204,7 @@ func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetUsageRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetUsageRequest) GetStack() string {
@@ -2089,7 +2238,7 @@ type GetUsageResponse struct {
 
 func (x *GetUsageResponse) Reset() {
 	*x = GetUsageResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2250,7 @@ func (x *GetUsageResponse) String() string {
 func (*GetUsageResponse) ProtoMessage() {}
 
 func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2263,7 @@ func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageResponse.ProtoReflect.Descriptor instead.
 func (*GetUsageResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetUsageResponse) GetNodes() map[string]*NodeUsage {
@@ -2139,7 +2288,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2151,7 +2300,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2164,7 +2313,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 type GetMetricsResponse struct {
@@ -2176,7 +2325,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2188,7 +2337,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2201,7 +2350,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetMetricsResponse) GetText() []byte {
@@ -2219,7 +2368,7 @@ type ListNetworksRequest struct {
 
 func (x *ListNetworksRequest) Reset() {
 	*x = ListNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2380,7 @@ func (x *ListNetworksRequest) String() string {
 func (*ListNetworksRequest) ProtoMessage() {}
 
 func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2393,7 @@ func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksRequest.ProtoReflect.Descriptor instead.
 func (*ListNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 type ListNetworksResponse struct {
@@ -2256,7 +2405,7 @@ type ListNetworksResponse struct {
 
 func (x *ListNetworksResponse) Reset() {
 	*x = ListNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2268,7 +2417,7 @@ func (x *ListNetworksResponse) String() string {
 func (*ListNetworksResponse) ProtoMessage() {}
 
 func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2281,7 +2430,7 @@ func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksResponse.ProtoReflect.Descriptor instead.
 func (*ListNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListNetworksResponse) GetNetworks() []*NetworkStatus {
@@ -2303,7 +2452,7 @@ type NetworkStatus struct {
 
 func (x *NetworkStatus) Reset() {
 	*x = NetworkStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2315,7 +2464,7 @@ func (x *NetworkStatus) String() string {
 func (*NetworkStatus) ProtoMessage() {}
 
 func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2328,7 +2477,7 @@ func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkStatus.ProtoReflect.Descriptor instead.
 func (*NetworkStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *NetworkStatus) GetNetwork() *Network {
@@ -2364,7 +2513,7 @@ type NetworkMember struct {
 
 func (x *NetworkMember) Reset() {
 	*x = NetworkMember{}
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2525,7 @@ func (x *NetworkMember) String() string {
 func (*NetworkMember) ProtoMessage() {}
 
 func (x *NetworkMember) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2538,7 @@ func (x *NetworkMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkMember.ProtoReflect.Descriptor instead.
 func (*NetworkMember) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NetworkMember) GetId() string {
@@ -2429,7 +2578,7 @@ type CheckNetworksRequest struct {
 
 func (x *CheckNetworksRequest) Reset() {
 	*x = CheckNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2590,7 @@ func (x *CheckNetworksRequest) String() string {
 func (*CheckNetworksRequest) ProtoMessage() {}
 
 func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2603,7 @@ func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksRequest.ProtoReflect.Descriptor instead.
 func (*CheckNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CheckNetworksRequest) GetFrom() string {
@@ -2473,7 +2622,7 @@ type CheckNetworksResponse struct {
 
 func (x *CheckNetworksResponse) Reset() {
 	*x = CheckNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2634,7 @@ func (x *CheckNetworksResponse) String() string {
 func (*CheckNetworksResponse) ProtoMessage() {}
 
 func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2647,7 @@ func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksResponse.ProtoReflect.Descriptor instead.
 func (*CheckNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CheckNetworksResponse) GetFindings() []*Finding {
@@ -2517,7 +2666,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2529,7 +2678,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2542,7 +2691,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListVolumesRequest) GetStack() string {
@@ -2562,7 +2711,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2574,7 +2723,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2587,7 +2736,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeStatus {
@@ -2618,7 +2767,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2630,7 +2779,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2643,7 +2792,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *VolumeStatus) GetId() string {
@@ -2691,7 +2840,7 @@ type RemoveVolumeRequest struct {
 
 func (x *RemoveVolumeRequest) Reset() {
 	*x = RemoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2703,7 +2852,7 @@ func (x *RemoveVolumeRequest) String() string {
 func (*RemoveVolumeRequest) ProtoMessage() {}
 
 func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2716,7 +2865,7 @@ func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RemoveVolumeRequest) GetVolume() string {
@@ -2742,7 +2891,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2754,7 +2903,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2767,7 +2916,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RemoveVolumeResponse) GetNodes() []string {
@@ -2786,7 +2935,7 @@ type InspectServiceRequest struct {
 
 func (x *InspectServiceRequest) Reset() {
 	*x = InspectServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2798,7 +2947,7 @@ func (x *InspectServiceRequest) String() string {
 func (*InspectServiceRequest) ProtoMessage() {}
 
 func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2811,7 +2960,7 @@ func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceRequest.ProtoReflect.Descriptor instead.
 func (*InspectServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *InspectServiceRequest) GetService() string {
@@ -2834,7 +2983,7 @@ type InspectServiceResponse struct {
 
 func (x *InspectServiceResponse) Reset() {
 	*x = InspectServiceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +2995,7 @@ func (x *InspectServiceResponse) String() string {
 func (*InspectServiceResponse) ProtoMessage() {}
 
 func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +3008,7 @@ func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceResponse.ProtoReflect.Descriptor instead.
 func (*InspectServiceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *InspectServiceResponse) GetService() *Service {
@@ -2908,7 +3057,7 @@ type SetStackRequest struct {
 
 func (x *SetStackRequest) Reset() {
 	*x = SetStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3069,7 @@ func (x *SetStackRequest) String() string {
 func (*SetStackRequest) ProtoMessage() {}
 
 func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3082,7 @@ func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackRequest.ProtoReflect.Descriptor instead.
 func (*SetStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetStackRequest) GetName() string {
@@ -2965,7 +3114,7 @@ type SetStackResponse struct {
 
 func (x *SetStackResponse) Reset() {
 	*x = SetStackResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2977,7 +3126,7 @@ func (x *SetStackResponse) String() string {
 func (*SetStackResponse) ProtoMessage() {}
 
 func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2990,7 +3139,7 @@ func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackResponse.ProtoReflect.Descriptor instead.
 func (*SetStackResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 type RollbackStackRequest struct {
@@ -3004,7 +3153,7 @@ type RollbackStackRequest struct {
 
 func (x *RollbackStackRequest) Reset() {
 	*x = RollbackStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3016,7 +3165,7 @@ func (x *RollbackStackRequest) String() string {
 func (*RollbackStackRequest) ProtoMessage() {}
 
 func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3029,7 +3178,7 @@ func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RollbackStackRequest) GetStack() string {
@@ -3064,7 +3213,7 @@ type ScaleServiceRequest struct {
 
 func (x *ScaleServiceRequest) Reset() {
 	*x = ScaleServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3076,7 +3225,7 @@ func (x *ScaleServiceRequest) String() string {
 func (*ScaleServiceRequest) ProtoMessage() {}
 
 func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3089,7 +3238,7 @@ func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleServiceRequest.ProtoReflect.Descriptor instead.
 func (*ScaleServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ScaleServiceRequest) GetService() string {
@@ -3122,7 +3271,7 @@ type RestartServiceRequest struct {
 
 func (x *RestartServiceRequest) Reset() {
 	*x = RestartServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3134,7 +3283,7 @@ func (x *RestartServiceRequest) String() string {
 func (*RestartServiceRequest) ProtoMessage() {}
 
 func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3147,7 +3296,7 @@ func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartServiceRequest.ProtoReflect.Descriptor instead.
 func (*RestartServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RestartServiceRequest) GetService() string {
@@ -3167,7 +3316,7 @@ type RollbackServiceRequest struct {
 
 func (x *RollbackServiceRequest) Reset() {
 	*x = RollbackServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3328,7 @@ func (x *RollbackServiceRequest) String() string {
 func (*RollbackServiceRequest) ProtoMessage() {}
 
 func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3341,7 @@ func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackServiceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RollbackServiceRequest) GetService() string {
@@ -3219,7 +3368,7 @@ type RemoveServiceRequest struct {
 
 func (x *RemoveServiceRequest) Reset() {
 	*x = RemoveServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3380,7 @@ func (x *RemoveServiceRequest) String() string {
 func (*RemoveServiceRequest) ProtoMessage() {}
 
 func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3393,7 @@ func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RemoveServiceRequest) GetService() string {
@@ -3271,7 +3420,7 @@ type SignalRolloutRequest struct {
 
 func (x *SignalRolloutRequest) Reset() {
 	*x = SignalRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3283,7 +3432,7 @@ func (x *SignalRolloutRequest) String() string {
 func (*SignalRolloutRequest) ProtoMessage() {}
 
 func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3296,7 +3445,7 @@ func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutRequest.ProtoReflect.Descriptor instead.
 func (*SignalRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SignalRolloutRequest) GetService() string {
@@ -3321,7 +3470,7 @@ type SignalRolloutResponse struct {
 
 func (x *SignalRolloutResponse) Reset() {
 	*x = SignalRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3333,7 +3482,7 @@ func (x *SignalRolloutResponse) String() string {
 func (*SignalRolloutResponse) ProtoMessage() {}
 
 func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3346,7 +3495,7 @@ func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutResponse.ProtoReflect.Descriptor instead.
 func (*SignalRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 type ListJobsRequest struct {
@@ -3359,7 +3508,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3371,7 +3520,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3384,7 +3533,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListJobsRequest) GetStack() string {
@@ -3410,7 +3559,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3422,7 +3571,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3435,7 +3584,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListJobsResponse) GetJobs() []*JobStatus {
@@ -3461,7 +3610,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3473,7 +3622,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3486,7 +3635,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *JobStatus) GetId() string {
@@ -3548,7 +3697,7 @@ type RunJobRequest struct {
 
 func (x *RunJobRequest) Reset() {
 	*x = RunJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3560,7 +3709,7 @@ func (x *RunJobRequest) String() string {
 func (*RunJobRequest) ProtoMessage() {}
 
 func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3573,7 +3722,7 @@ func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobRequest.ProtoReflect.Descriptor instead.
 func (*RunJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RunJobRequest) GetJob() string {
@@ -3599,7 +3748,7 @@ type RunJobResponse struct {
 
 func (x *RunJobResponse) Reset() {
 	*x = RunJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3611,7 +3760,7 @@ func (x *RunJobResponse) String() string {
 func (*RunJobResponse) ProtoMessage() {}
 
 func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3624,7 +3773,7 @@ func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobResponse.ProtoReflect.Descriptor instead.
 func (*RunJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RunJobResponse) GetNumber() uint64 {
@@ -3643,7 +3792,7 @@ type CancelJobRequest struct {
 
 func (x *CancelJobRequest) Reset() {
 	*x = CancelJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3655,7 +3804,7 @@ func (x *CancelJobRequest) String() string {
 func (*CancelJobRequest) ProtoMessage() {}
 
 func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3668,7 +3817,7 @@ func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobRequest.ProtoReflect.Descriptor instead.
 func (*CancelJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CancelJobRequest) GetJob() string {
@@ -3687,7 +3836,7 @@ type CancelJobResponse struct {
 
 func (x *CancelJobResponse) Reset() {
 	*x = CancelJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3699,7 +3848,7 @@ func (x *CancelJobResponse) String() string {
 func (*CancelJobResponse) ProtoMessage() {}
 
 func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3712,7 +3861,7 @@ func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobResponse.ProtoReflect.Descriptor instead.
 func (*CancelJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CancelJobResponse) GetNumber() uint64 {
@@ -3731,7 +3880,7 @@ type WatchRolloutRequest struct {
 
 func (x *WatchRolloutRequest) Reset() {
 	*x = WatchRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3743,7 +3892,7 @@ func (x *WatchRolloutRequest) String() string {
 func (*WatchRolloutRequest) ProtoMessage() {}
 
 func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3756,7 +3905,7 @@ func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRolloutRequest.ProtoReflect.Descriptor instead.
 func (*WatchRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WatchRolloutRequest) GetService() string {
@@ -3783,7 +3932,7 @@ type RolloutStatus struct {
 
 func (x *RolloutStatus) Reset() {
 	*x = RolloutStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3795,7 +3944,7 @@ func (x *RolloutStatus) String() string {
 func (*RolloutStatus) ProtoMessage() {}
 
 func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3808,7 +3957,7 @@ func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutStatus.ProtoReflect.Descriptor instead.
 func (*RolloutStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RolloutStatus) GetService() string {
@@ -3884,7 +4033,7 @@ type SlotStatus struct {
 
 func (x *SlotStatus) Reset() {
 	*x = SlotStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3896,7 +4045,7 @@ func (x *SlotStatus) String() string {
 func (*SlotStatus) ProtoMessage() {}
 
 func (x *SlotStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3909,7 +4058,7 @@ func (x *SlotStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotStatus.ProtoReflect.Descriptor instead.
 func (*SlotStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SlotStatus) GetId() string {
@@ -3985,7 +4134,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3997,7 +4146,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4010,7 +4159,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Signal) GetName() string {
@@ -4045,7 +4194,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4057,7 +4206,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4070,7 +4219,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LogsRequest) GetStack() string {
@@ -4152,7 +4301,7 @@ type PreviewLossRequest struct {
 
 func (x *PreviewLossRequest) Reset() {
 	*x = PreviewLossRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4164,7 +4313,7 @@ func (x *PreviewLossRequest) String() string {
 func (*PreviewLossRequest) ProtoMessage() {}
 
 func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4177,7 +4326,7 @@ func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossRequest.ProtoReflect.Descriptor instead.
 func (*PreviewLossRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PreviewLossRequest) GetNode() string {
@@ -4198,7 +4347,7 @@ type PreviewLossResponse struct {
 
 func (x *PreviewLossResponse) Reset() {
 	*x = PreviewLossResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4210,7 +4359,7 @@ func (x *PreviewLossResponse) String() string {
 func (*PreviewLossResponse) ProtoMessage() {}
 
 func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4223,7 +4372,7 @@ func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossResponse.ProtoReflect.Descriptor instead.
 func (*PreviewLossResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PreviewLossResponse) GetTasks() []*PlannedTask {
@@ -4256,7 +4405,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4417,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4430,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -4306,7 +4455,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4318,7 +4467,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4331,7 +4480,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Explanation) GetService() string {
@@ -4380,7 +4529,7 @@ type DependencyStatus struct {
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4392,7 +4541,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4405,7 +4554,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -4443,7 +4592,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4455,7 +4604,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4468,7 +4617,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -4517,7 +4666,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4529,7 +4678,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4542,7 +4691,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -4569,7 +4718,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4581,7 +4730,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4594,7 +4743,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -4623,7 +4772,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4635,7 +4784,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4648,7 +4797,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -4688,7 +4837,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4700,7 +4849,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4713,7 +4862,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -4732,7 +4881,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4744,7 +4893,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4757,7 +4906,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -4781,7 +4930,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4793,7 +4942,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4806,7 +4955,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -4857,7 +5006,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4869,7 +5018,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4882,7 +5031,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -4916,7 +5065,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4928,7 +5077,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4941,7 +5090,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -4978,7 +5127,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4990,7 +5139,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5003,7 +5152,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -5087,7 +5236,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5099,7 +5248,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5112,7 +5261,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -5145,7 +5294,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5157,7 +5306,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5170,7 +5319,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -5188,7 +5337,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5200,7 +5349,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5213,7 +5362,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 type ListSecretsResponse struct {
@@ -5225,7 +5374,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5237,7 +5386,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5250,7 +5399,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -5269,7 +5418,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5281,7 +5430,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5294,7 +5443,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -5313,7 +5462,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5325,7 +5474,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5338,7 +5487,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -5357,7 +5506,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5369,7 +5518,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5382,7 +5531,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -5400,7 +5549,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5412,7 +5561,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5425,7 +5574,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 type RotateSecretRequest struct {
@@ -5441,7 +5590,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5453,7 +5602,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5466,7 +5615,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -5515,7 +5664,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5527,7 +5676,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5540,7 +5689,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -5573,7 +5722,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5585,7 +5734,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5598,7 +5747,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -5619,7 +5768,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5631,7 +5780,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5644,7 +5793,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -5681,7 +5830,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5693,7 +5842,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5706,7 +5855,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -5753,7 +5902,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5765,7 +5914,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5778,7 +5927,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -5799,7 +5948,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5811,7 +5960,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5824,7 +5973,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -5856,7 +6005,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5868,7 +6017,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5881,7 +6030,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 type RebalanceRequest struct {
@@ -5894,7 +6043,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5906,7 +6055,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5919,7 +6068,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -5945,7 +6094,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5957,7 +6106,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5970,7 +6119,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -5993,7 +6142,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6005,7 +6154,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6018,7 +6167,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Move) GetTaskId() string {
@@ -6060,7 +6209,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6072,7 +6221,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6085,7 +6234,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -6120,7 +6269,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6132,7 +6281,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6145,7 +6294,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -6184,7 +6333,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6196,7 +6345,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6209,7 +6358,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -6269,7 +6418,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6281,7 +6430,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6294,7 +6443,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 type RotateCAResponse struct {
@@ -6305,7 +6454,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6466,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6479,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 type AutolockRequest struct {
@@ -6343,7 +6492,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6355,7 +6504,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6368,7 +6517,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -6394,7 +6543,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6406,7 +6555,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6419,7 +6568,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -6437,7 +6586,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6449,7 +6598,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6462,7 +6611,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 type UnlockKeyResponse struct {
@@ -6474,7 +6623,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6486,7 +6635,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6499,7 +6648,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -6522,7 +6671,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6534,7 +6683,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6547,7 +6696,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -6596,7 +6745,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6757,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6770,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -6653,7 +6802,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6665,7 +6814,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6678,7 +6827,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 // LoginInfo is a context without credentials. It contains no secrets.
@@ -6695,7 +6844,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6707,7 +6856,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6720,7 +6869,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -6767,7 +6916,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6779,7 +6928,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6792,7 +6941,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -6810,7 +6959,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6822,7 +6971,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6835,7 +6984,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 type RenewOperatorRequest struct {
@@ -6847,7 +6996,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6859,7 +7008,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6872,7 +7021,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -6898,7 +7047,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6910,7 +7059,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6923,7 +7072,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -6983,7 +7132,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6995,7 +7144,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7008,7 +7157,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 type ListOperatorsResponse struct {
@@ -7020,7 +7169,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7032,7 +7181,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7045,7 +7194,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -7064,7 +7213,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7076,7 +7225,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7089,7 +7238,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -7107,7 +7256,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7119,7 +7268,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7132,7 +7281,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 type BackupRequest struct {
@@ -7143,7 +7292,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7304,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7317,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 type BackupChunk struct {
@@ -7180,7 +7329,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7192,7 +7341,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7205,7 +7354,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -7223,7 +7372,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7235,7 +7384,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7248,7 +7397,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 type ListRoutesResponse struct {
@@ -7260,7 +7409,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7272,7 +7421,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7285,7 +7434,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -7310,7 +7459,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7322,7 +7471,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7335,7 +7484,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -7397,7 +7546,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7409,7 +7558,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7422,7 +7571,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -7497,7 +7646,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7509,7 +7658,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7522,7 +7671,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -7540,7 +7689,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7552,7 +7701,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7565,7 +7714,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 type RenewRouteRequest struct {
@@ -7577,7 +7726,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7589,7 +7738,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7602,7 +7751,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -7620,7 +7769,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7632,7 +7781,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7645,7 +7794,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 type AuditRequest struct {
@@ -7658,7 +7807,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7670,7 +7819,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7683,7 +7832,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -7709,7 +7858,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7721,7 +7870,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7734,7 +7883,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -7759,7 +7908,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7771,7 +7920,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7784,7 +7933,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -7844,7 +7993,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7856,7 +8005,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7869,7 +8018,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 type ListWebhooksRequest struct {
@@ -7880,7 +8029,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7892,7 +8041,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7905,7 +8054,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 type ListWebhooksResponse struct {
@@ -7917,7 +8066,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8078,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8091,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -7961,7 +8110,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7973,7 +8122,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7986,7 +8135,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -8004,7 +8153,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8016,7 +8165,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8029,7 +8178,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 type TestWebhookRequest struct {
@@ -8041,7 +8190,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8053,7 +8202,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8066,7 +8215,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -8084,7 +8233,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8096,7 +8245,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8109,7 +8258,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 type GetRouteSettingsRequest struct {
@@ -8120,7 +8269,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8132,7 +8281,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8145,7 +8294,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -8159,7 +8308,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8171,7 +8320,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8184,7 +8333,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -8222,7 +8371,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8234,7 +8383,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8247,7 +8396,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -8315,7 +8464,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8327,7 +8476,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8340,7 +8489,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -8359,7 +8508,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8371,7 +8520,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8384,7 +8533,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -8547,23 +8696,40 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x13ListReleasesRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"D\n" +
 	"\x14ListReleasesResponse\x12,\n" +
-	"\breleases\x18\x01 \x03(\v2\x10.orch.v1.ReleaseR\breleases\"h\n" +
+	"\breleases\x18\x01 \x03(\v2\x10.orch.v1.ReleaseR\breleases\"\x86\x01\n" +
 	"\x10ListTasksRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x10\n" +
-	"\x03all\x18\x04 \x01(\bR\x03all\"\xbb\x02\n" +
+	"\x03all\x18\x04 \x01(\bR\x03all\x12\x1c\n" +
+	"\tsummaries\x18\x05 \x01(\bR\tsummaries\"\xef\x02\n" +
 	"\x11ListTasksResponse\x12#\n" +
 	"\x05tasks\x18\x01 \x03(\v2\r.orch.v1.TaskR\x05tasks\x12H\n" +
 	"\n" +
 	"node_names\x18\x02 \x03(\v2).orch.v1.ListTasksResponse.NodeNamesEntryR\tnodeNames\x12>\n" +
-	"\x06images\x18\x03 \x03(\v2&.orch.v1.ListTasksResponse.ImagesEntryR\x06images\x1a<\n" +
+	"\x06images\x18\x03 \x03(\v2&.orch.v1.ListTasksResponse.ImagesEntryR\x06images\x122\n" +
+	"\tsummaries\x18\x04 \x03(\v2\x14.orch.v1.TaskSummaryR\tsummaries\x1a<\n" +
 	"\x0eNodeNamesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"+\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfc\x02\n" +
+	"\vTaskSummary\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
+	"\x05ready\x18\x03 \x01(\bR\x05ready\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\x12\x14\n" +
+	"\x05image\x18\x05 \x01(\tR\x05image\x120\n" +
+	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x16\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x126\n" +
+	"\bdeadline\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12\x18\n" +
+	"\aversion\x18\t \x01(\tR\aversion\x12\x18\n" +
+	"\aaddress\x18\n" +
+	" \x01(\tR\aaddress\x12\x1d\n" +
+	"\n" +
+	"runtime_id\x18\v \x01(\tR\truntimeId\x122\n" +
+	"\bsidecars\x18\f \x03(\v2\x16.orch.v1.SidecarStatusR\bsidecars\"+\n" +
 	"\x13ListServicesRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"D\n" +
 	"\x14ListServicesResponse\x12,\n" +
@@ -9087,7 +9253,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 154)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 155)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),             // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),            // 1: orch.v1.InfoResponse
@@ -9111,429 +9277,435 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*ListReleasesResponse)(nil),    // 19: orch.v1.ListReleasesResponse
 	(*ListTasksRequest)(nil),        // 20: orch.v1.ListTasksRequest
 	(*ListTasksResponse)(nil),       // 21: orch.v1.ListTasksResponse
-	(*ListServicesRequest)(nil),     // 22: orch.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),    // 23: orch.v1.ListServicesResponse
-	(*ListNodesRequest)(nil),        // 24: orch.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),       // 25: orch.v1.ListNodesResponse
-	(*GetUsageRequest)(nil),         // 26: orch.v1.GetUsageRequest
-	(*GetUsageResponse)(nil),        // 27: orch.v1.GetUsageResponse
-	(*GetMetricsRequest)(nil),       // 28: orch.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),      // 29: orch.v1.GetMetricsResponse
-	(*ListNetworksRequest)(nil),     // 30: orch.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),    // 31: orch.v1.ListNetworksResponse
-	(*NetworkStatus)(nil),           // 32: orch.v1.NetworkStatus
-	(*NetworkMember)(nil),           // 33: orch.v1.NetworkMember
-	(*CheckNetworksRequest)(nil),    // 34: orch.v1.CheckNetworksRequest
-	(*CheckNetworksResponse)(nil),   // 35: orch.v1.CheckNetworksResponse
-	(*ListVolumesRequest)(nil),      // 36: orch.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),     // 37: orch.v1.ListVolumesResponse
-	(*VolumeStatus)(nil),            // 38: orch.v1.VolumeStatus
-	(*RemoveVolumeRequest)(nil),     // 39: orch.v1.RemoveVolumeRequest
-	(*RemoveVolumeResponse)(nil),    // 40: orch.v1.RemoveVolumeResponse
-	(*InspectServiceRequest)(nil),   // 41: orch.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),  // 42: orch.v1.InspectServiceResponse
-	(*SetStackRequest)(nil),         // 43: orch.v1.SetStackRequest
-	(*SetStackResponse)(nil),        // 44: orch.v1.SetStackResponse
-	(*RollbackStackRequest)(nil),    // 45: orch.v1.RollbackStackRequest
-	(*ScaleServiceRequest)(nil),     // 46: orch.v1.ScaleServiceRequest
-	(*RestartServiceRequest)(nil),   // 47: orch.v1.RestartServiceRequest
-	(*RollbackServiceRequest)(nil),  // 48: orch.v1.RollbackServiceRequest
-	(*RemoveServiceRequest)(nil),    // 49: orch.v1.RemoveServiceRequest
-	(*SignalRolloutRequest)(nil),    // 50: orch.v1.SignalRolloutRequest
-	(*SignalRolloutResponse)(nil),   // 51: orch.v1.SignalRolloutResponse
-	(*ListJobsRequest)(nil),         // 52: orch.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),        // 53: orch.v1.ListJobsResponse
-	(*JobStatus)(nil),               // 54: orch.v1.JobStatus
-	(*RunJobRequest)(nil),           // 55: orch.v1.RunJobRequest
-	(*RunJobResponse)(nil),          // 56: orch.v1.RunJobResponse
-	(*CancelJobRequest)(nil),        // 57: orch.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),       // 58: orch.v1.CancelJobResponse
-	(*WatchRolloutRequest)(nil),     // 59: orch.v1.WatchRolloutRequest
-	(*RolloutStatus)(nil),           // 60: orch.v1.RolloutStatus
-	(*SlotStatus)(nil),              // 61: orch.v1.SlotStatus
-	(*Signal)(nil),                  // 62: orch.v1.Signal
-	(*LogsRequest)(nil),             // 63: orch.v1.LogsRequest
-	(*PreviewLossRequest)(nil),      // 64: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),     // 65: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),          // 66: orch.v1.ExplainRequest
-	(*Explanation)(nil),             // 67: orch.v1.Explanation
-	(*DependencyStatus)(nil),        // 68: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),         // 69: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                 // 70: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),      // 71: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),     // 72: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),      // 73: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),     // 74: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),            // 75: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),    // 76: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),           // 77: orch.v1.EventsRequest
-	(*Event)(nil),                   // 78: orch.v1.Event
-	(*PutSecretRequest)(nil),        // 79: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),       // 80: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),      // 81: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),     // 82: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),     // 83: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),    // 84: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),     // 85: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),    // 86: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),     // 87: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),    // 88: orch.v1.RotateSecretResponse
-	(*InspectNodeRequest)(nil),      // 89: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),     // 90: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),       // 91: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),      // 92: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),       // 93: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),      // 94: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),        // 95: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),       // 96: orch.v1.RebalanceResponse
-	(*Move)(nil),                    // 97: orch.v1.Move
-	(*CreateTokenRequest)(nil),      // 98: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),     // 99: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),            // 100: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),         // 101: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),        // 102: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),         // 103: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),        // 104: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),        // 105: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),       // 106: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),      // 107: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),            // 108: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),         // 109: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),               // 110: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),         // 111: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),        // 112: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),    // 113: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),     // 114: orch.v1.OperatorCredentials
-	(*ListOperatorsRequest)(nil),    // 115: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),   // 116: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),   // 117: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),  // 118: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),           // 119: orch.v1.BackupRequest
-	(*BackupChunk)(nil),             // 120: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),       // 121: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),      // 122: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),             // 123: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),       // 124: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),       // 125: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),      // 126: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),       // 127: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),      // 128: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),            // 129: orch.v1.AuditRequest
-	(*AuditResponse)(nil),           // 130: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),       // 131: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),      // 132: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),     // 133: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),    // 134: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),    // 135: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),   // 136: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),      // 137: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),     // 138: orch.v1.TestWebhookResponse
-	(*GetRouteSettingsRequest)(nil), // 139: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),     // 140: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil), // 141: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),  // 142: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil), // 143: orch.v1.CreateLoginLinkResponse
-	nil,                             // 144: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                             // 145: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                             // 146: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                             // 147: orch.v1.GetUsageResponse.NodesEntry
-	nil,                             // 148: orch.v1.GetUsageResponse.SilentEntry
-	nil,                             // 149: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                             // 150: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                             // 151: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                             // 152: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                             // 153: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                 // 154: orch.v1.Cluster
-	(*timestamppb.Timestamp)(nil),   // 155: google.protobuf.Timestamp
-	(*Bundle)(nil),                  // 156: orch.v1.Bundle
-	(*GivenSecret)(nil),             // 157: orch.v1.GivenSecret
-	(*StackSpec)(nil),               // 158: orch.v1.StackSpec
-	(*Op)(nil),                      // 159: orch.v1.Op
-	(*durationpb.Duration)(nil),     // 160: google.protobuf.Duration
-	(*Rollout)(nil),                 // 161: orch.v1.Rollout
-	(*PortSpec)(nil),                // 162: orch.v1.PortSpec
-	(*Release)(nil),                 // 163: orch.v1.Release
-	(*Task)(nil),                    // 164: orch.v1.Task
-	(*Node)(nil),                    // 165: orch.v1.Node
-	(*Network)(nil),                 // 166: orch.v1.Network
-	(*Finding)(nil),                 // 167: orch.v1.Finding
-	(*Service)(nil),                 // 168: orch.v1.Service
-	(*Slot)(nil),                    // 169: orch.v1.Slot
-	(*JobPolicy)(nil),               // 170: orch.v1.JobPolicy
-	(*JobRun)(nil),                  // 171: orch.v1.JobRun
-	(*LogFilter)(nil),               // 172: orch.v1.LogFilter
-	(*ConfigSpec)(nil),              // 173: orch.v1.ConfigSpec
-	(*SecretValue)(nil),             // 174: orch.v1.SecretValue
-	(*Peer)(nil),                    // 175: orch.v1.Peer
-	(*LoginSettings)(nil),           // 176: orch.v1.LoginSettings
-	(*Operator)(nil),                // 177: orch.v1.Operator
-	(*RouteSpec)(nil),               // 178: orch.v1.RouteSpec
-	(*AuditEntry)(nil),              // 179: orch.v1.AuditEntry
-	(*Webhook)(nil),                 // 180: orch.v1.Webhook
-	(*RouteSettings)(nil),           // 181: orch.v1.RouteSettings
-	(*Issuer)(nil),                  // 182: orch.v1.Issuer
-	(*AcmeDirectory)(nil),           // 183: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),             // 184: orch.v1.DnsSettings
-	(*Tracing)(nil),                 // 185: orch.v1.Tracing
-	(*NodeUsage)(nil),               // 186: orch.v1.NodeUsage
-	(*TunnelFrame)(nil),             // 187: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),       // 188: orch.v1.OpenTunnelRequest
-	(*LogBatch)(nil),                // 189: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),      // 190: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),              // 191: orch.v1.Membership
+	(*TaskSummary)(nil),             // 22: orch.v1.TaskSummary
+	(*ListServicesRequest)(nil),     // 23: orch.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),    // 24: orch.v1.ListServicesResponse
+	(*ListNodesRequest)(nil),        // 25: orch.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),       // 26: orch.v1.ListNodesResponse
+	(*GetUsageRequest)(nil),         // 27: orch.v1.GetUsageRequest
+	(*GetUsageResponse)(nil),        // 28: orch.v1.GetUsageResponse
+	(*GetMetricsRequest)(nil),       // 29: orch.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),      // 30: orch.v1.GetMetricsResponse
+	(*ListNetworksRequest)(nil),     // 31: orch.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),    // 32: orch.v1.ListNetworksResponse
+	(*NetworkStatus)(nil),           // 33: orch.v1.NetworkStatus
+	(*NetworkMember)(nil),           // 34: orch.v1.NetworkMember
+	(*CheckNetworksRequest)(nil),    // 35: orch.v1.CheckNetworksRequest
+	(*CheckNetworksResponse)(nil),   // 36: orch.v1.CheckNetworksResponse
+	(*ListVolumesRequest)(nil),      // 37: orch.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),     // 38: orch.v1.ListVolumesResponse
+	(*VolumeStatus)(nil),            // 39: orch.v1.VolumeStatus
+	(*RemoveVolumeRequest)(nil),     // 40: orch.v1.RemoveVolumeRequest
+	(*RemoveVolumeResponse)(nil),    // 41: orch.v1.RemoveVolumeResponse
+	(*InspectServiceRequest)(nil),   // 42: orch.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),  // 43: orch.v1.InspectServiceResponse
+	(*SetStackRequest)(nil),         // 44: orch.v1.SetStackRequest
+	(*SetStackResponse)(nil),        // 45: orch.v1.SetStackResponse
+	(*RollbackStackRequest)(nil),    // 46: orch.v1.RollbackStackRequest
+	(*ScaleServiceRequest)(nil),     // 47: orch.v1.ScaleServiceRequest
+	(*RestartServiceRequest)(nil),   // 48: orch.v1.RestartServiceRequest
+	(*RollbackServiceRequest)(nil),  // 49: orch.v1.RollbackServiceRequest
+	(*RemoveServiceRequest)(nil),    // 50: orch.v1.RemoveServiceRequest
+	(*SignalRolloutRequest)(nil),    // 51: orch.v1.SignalRolloutRequest
+	(*SignalRolloutResponse)(nil),   // 52: orch.v1.SignalRolloutResponse
+	(*ListJobsRequest)(nil),         // 53: orch.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),        // 54: orch.v1.ListJobsResponse
+	(*JobStatus)(nil),               // 55: orch.v1.JobStatus
+	(*RunJobRequest)(nil),           // 56: orch.v1.RunJobRequest
+	(*RunJobResponse)(nil),          // 57: orch.v1.RunJobResponse
+	(*CancelJobRequest)(nil),        // 58: orch.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),       // 59: orch.v1.CancelJobResponse
+	(*WatchRolloutRequest)(nil),     // 60: orch.v1.WatchRolloutRequest
+	(*RolloutStatus)(nil),           // 61: orch.v1.RolloutStatus
+	(*SlotStatus)(nil),              // 62: orch.v1.SlotStatus
+	(*Signal)(nil),                  // 63: orch.v1.Signal
+	(*LogsRequest)(nil),             // 64: orch.v1.LogsRequest
+	(*PreviewLossRequest)(nil),      // 65: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),     // 66: orch.v1.PreviewLossResponse
+	(*ExplainRequest)(nil),          // 67: orch.v1.ExplainRequest
+	(*Explanation)(nil),             // 68: orch.v1.Explanation
+	(*DependencyStatus)(nil),        // 69: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),         // 70: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                 // 71: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),      // 72: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),     // 73: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),      // 74: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),     // 75: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),            // 76: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),    // 77: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),           // 78: orch.v1.EventsRequest
+	(*Event)(nil),                   // 79: orch.v1.Event
+	(*PutSecretRequest)(nil),        // 80: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),       // 81: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),      // 82: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),     // 83: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),     // 84: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),    // 85: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),     // 86: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),    // 87: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),     // 88: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),    // 89: orch.v1.RotateSecretResponse
+	(*InspectNodeRequest)(nil),      // 90: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),     // 91: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),       // 92: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),      // 93: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),       // 94: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),      // 95: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),        // 96: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),       // 97: orch.v1.RebalanceResponse
+	(*Move)(nil),                    // 98: orch.v1.Move
+	(*CreateTokenRequest)(nil),      // 99: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),     // 100: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),            // 101: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),         // 102: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),        // 103: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),         // 104: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),        // 105: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),        // 106: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),       // 107: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),      // 108: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),            // 109: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),         // 110: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),               // 111: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),         // 112: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),        // 113: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),    // 114: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),     // 115: orch.v1.OperatorCredentials
+	(*ListOperatorsRequest)(nil),    // 116: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),   // 117: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),   // 118: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),  // 119: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),           // 120: orch.v1.BackupRequest
+	(*BackupChunk)(nil),             // 121: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),       // 122: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),      // 123: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),             // 124: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),       // 125: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),       // 126: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),      // 127: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),       // 128: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),      // 129: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),            // 130: orch.v1.AuditRequest
+	(*AuditResponse)(nil),           // 131: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),       // 132: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),      // 133: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),     // 134: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),    // 135: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),    // 136: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),   // 137: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),      // 138: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),     // 139: orch.v1.TestWebhookResponse
+	(*GetRouteSettingsRequest)(nil), // 140: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),     // 141: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil), // 142: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),  // 143: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil), // 144: orch.v1.CreateLoginLinkResponse
+	nil,                             // 145: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                             // 146: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                             // 147: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                             // 148: orch.v1.GetUsageResponse.NodesEntry
+	nil,                             // 149: orch.v1.GetUsageResponse.SilentEntry
+	nil,                             // 150: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                             // 151: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                             // 152: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                             // 153: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                             // 154: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                 // 155: orch.v1.Cluster
+	(*timestamppb.Timestamp)(nil),   // 156: google.protobuf.Timestamp
+	(*Bundle)(nil),                  // 157: orch.v1.Bundle
+	(*GivenSecret)(nil),             // 158: orch.v1.GivenSecret
+	(*StackSpec)(nil),               // 159: orch.v1.StackSpec
+	(*Op)(nil),                      // 160: orch.v1.Op
+	(*durationpb.Duration)(nil),     // 161: google.protobuf.Duration
+	(*Rollout)(nil),                 // 162: orch.v1.Rollout
+	(*PortSpec)(nil),                // 163: orch.v1.PortSpec
+	(*Release)(nil),                 // 164: orch.v1.Release
+	(*Task)(nil),                    // 165: orch.v1.Task
+	(*SidecarStatus)(nil),           // 166: orch.v1.SidecarStatus
+	(*Node)(nil),                    // 167: orch.v1.Node
+	(*Network)(nil),                 // 168: orch.v1.Network
+	(*Finding)(nil),                 // 169: orch.v1.Finding
+	(*Service)(nil),                 // 170: orch.v1.Service
+	(*Slot)(nil),                    // 171: orch.v1.Slot
+	(*JobPolicy)(nil),               // 172: orch.v1.JobPolicy
+	(*JobRun)(nil),                  // 173: orch.v1.JobRun
+	(*LogFilter)(nil),               // 174: orch.v1.LogFilter
+	(*ConfigSpec)(nil),              // 175: orch.v1.ConfigSpec
+	(*SecretValue)(nil),             // 176: orch.v1.SecretValue
+	(*Peer)(nil),                    // 177: orch.v1.Peer
+	(*LoginSettings)(nil),           // 178: orch.v1.LoginSettings
+	(*Operator)(nil),                // 179: orch.v1.Operator
+	(*RouteSpec)(nil),               // 180: orch.v1.RouteSpec
+	(*AuditEntry)(nil),              // 181: orch.v1.AuditEntry
+	(*Webhook)(nil),                 // 182: orch.v1.Webhook
+	(*RouteSettings)(nil),           // 183: orch.v1.RouteSettings
+	(*Issuer)(nil),                  // 184: orch.v1.Issuer
+	(*AcmeDirectory)(nil),           // 185: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),             // 186: orch.v1.DnsSettings
+	(*Tracing)(nil),                 // 187: orch.v1.Tracing
+	(*NodeUsage)(nil),               // 188: orch.v1.NodeUsage
+	(*TunnelFrame)(nil),             // 189: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),       // 190: orch.v1.OpenTunnelRequest
+	(*LogBatch)(nil),                // 191: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),      // 192: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),              // 193: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	154, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	155, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	155, // 2: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	156, // 3: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	157, // 4: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	156, // 2: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	157, // 3: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	158, // 4: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
 	5,   // 5: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
 	8,   // 6: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	158, // 7: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	159, // 7: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	6,   // 8: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	7,   // 9: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	12,  // 10: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
-	159, // 11: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	160, // 12: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	160, // 11: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	161, // 12: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
 	9,   // 13: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	156, // 14: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	157, // 14: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	12,  // 15: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	157, // 16: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	158, // 16: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
 	8,   // 17: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	12,  // 18: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	15,  // 19: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	161, // 20: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	162, // 21: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	155, // 22: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	155, // 23: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	155, // 24: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	162, // 20: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	163, // 21: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	156, // 22: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	156, // 23: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	156, // 24: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
 	14,  // 25: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	163, // 26: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	164, // 27: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	144, // 28: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	145, // 29: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	14,  // 30: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	165, // 31: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	146, // 32: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	147, // 33: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	148, // 34: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	32,  // 35: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	166, // 36: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	33,  // 37: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	33,  // 38: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	167, // 39: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	38,  // 40: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	149, // 41: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	168, // 42: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	15,  // 43: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	169, // 44: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	164, // 45: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	161, // 46: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	150, // 47: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	54,  // 48: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	170, // 49: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	171, // 50: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	171, // 51: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	155, // 52: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	171, // 53: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	161, // 54: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	15,  // 55: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	155, // 56: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	155, // 57: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	61,  // 58: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	62,  // 59: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	155, // 60: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	172, // 61: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	7,   // 62: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	160, // 63: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	15,  // 64: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	68,  // 65: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	69,  // 66: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	164, // 67: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	151, // 68: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	70,  // 69: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	156, // 70: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	75,  // 71: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	173, // 72: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	155, // 73: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	9,   // 74: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	155, // 75: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	174, // 76: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	11,  // 77: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	165, // 78: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	164, // 79: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 80: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	152, // 81: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	165, // 82: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	97,  // 83: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	160, // 84: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	175, // 85: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	155, // 86: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	153, // 87: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	160, // 88: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	175, // 89: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	176, // 90: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	176, // 91: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	175, // 92: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	177, // 93: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	123, // 94: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	178, // 95: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	124, // 96: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	155, // 97: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	155, // 98: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	155, // 99: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	179, // 100: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	180, // 101: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	181, // 102: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	182, // 103: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	183, // 104: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	184, // 105: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	185, // 106: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	186, // 107: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 108: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 109: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	10,  // 110: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	13,  // 111: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	16,  // 112: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	18,  // 113: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	20,  // 114: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	22,  // 115: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	24,  // 116: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	26,  // 117: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	28,  // 118: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	30,  // 119: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	34,  // 120: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	36,  // 121: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	39,  // 122: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	41,  // 123: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	66,  // 124: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	71,  // 125: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	73,  // 126: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	43,  // 127: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	45,  // 128: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	46,  // 129: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	76,  // 130: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	47,  // 131: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	48,  // 132: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	49,  // 133: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	50,  // 134: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	52,  // 135: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	55,  // 136: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	57,  // 137: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	59,  // 138: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	63,  // 139: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	77,  // 140: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	187, // 141: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	188, // 142: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	79,  // 143: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	81,  // 144: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	85,  // 145: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	83,  // 146: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	87,  // 147: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	121, // 148: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	125, // 149: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	127, // 150: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	129, // 151: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	131, // 152: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	133, // 153: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	135, // 154: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	137, // 155: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	139, // 156: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	141, // 157: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	89,  // 158: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	91,  // 159: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	64,  // 160: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	93,  // 161: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	95,  // 162: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	98,  // 163: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	100, // 164: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	101, // 165: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	103, // 166: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	105, // 167: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	107, // 168: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	115, // 169: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	117, // 170: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	113, // 171: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	108, // 172: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	109, // 173: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	111, // 174: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	142, // 175: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	119, // 176: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 177: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 178: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	11,  // 179: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	14,  // 180: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	17,  // 181: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	19,  // 182: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	21,  // 183: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	23,  // 184: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	25,  // 185: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	27,  // 186: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	29,  // 187: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	31,  // 188: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	35,  // 189: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	37,  // 190: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	40,  // 191: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	42,  // 192: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	67,  // 193: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	72,  // 194: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	74,  // 195: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	44,  // 196: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	11,  // 197: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	11,  // 198: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	11,  // 199: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	11,  // 200: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	11,  // 201: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	11,  // 202: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	51,  // 203: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	53,  // 204: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	56,  // 205: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	58,  // 206: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	60,  // 207: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	189, // 208: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	78,  // 209: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	187, // 210: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	190, // 211: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	80,  // 212: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	82,  // 213: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	86,  // 214: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	84,  // 215: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	88,  // 216: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	122, // 217: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	126, // 218: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	128, // 219: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	130, // 220: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	132, // 221: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	134, // 222: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	136, // 223: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	138, // 224: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	140, // 225: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	140, // 226: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	90,  // 227: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	92,  // 228: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	65,  // 229: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	94,  // 230: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	96,  // 231: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	99,  // 232: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	191, // 233: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	102, // 234: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	104, // 235: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	106, // 236: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	114, // 237: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	116, // 238: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	118, // 239: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	114, // 240: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	114, // 241: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	110, // 242: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	112, // 243: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	143, // 244: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	120, // 245: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	177, // [177:246] is the sub-list for method output_type
-	108, // [108:177] is the sub-list for method input_type
-	108, // [108:108] is the sub-list for extension type_name
-	108, // [108:108] is the sub-list for extension extendee
-	0,   // [0:108] is the sub-list for field type_name
+	164, // 26: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	165, // 27: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	145, // 28: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	146, // 29: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	22,  // 30: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	156, // 31: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	156, // 32: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	166, // 33: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	14,  // 34: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	167, // 35: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	147, // 36: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	148, // 37: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	149, // 38: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	33,  // 39: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	168, // 40: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	34,  // 41: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	34,  // 42: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	169, // 43: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	39,  // 44: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	150, // 45: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	170, // 46: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	15,  // 47: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	171, // 48: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	165, // 49: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	162, // 50: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	151, // 51: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	55,  // 52: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	172, // 53: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	173, // 54: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	173, // 55: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	156, // 56: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	173, // 57: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	162, // 58: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	15,  // 59: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	156, // 60: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	156, // 61: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	62,  // 62: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	63,  // 63: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	156, // 64: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	174, // 65: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	7,   // 66: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	161, // 67: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	15,  // 68: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	69,  // 69: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	70,  // 70: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	165, // 71: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	152, // 72: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	71,  // 73: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	157, // 74: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	76,  // 75: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	175, // 76: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	156, // 77: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	9,   // 78: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	156, // 79: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	176, // 80: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	11,  // 81: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	167, // 82: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	165, // 83: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 84: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	153, // 85: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	167, // 86: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	98,  // 87: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	161, // 88: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	177, // 89: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	156, // 90: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	154, // 91: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	161, // 92: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	177, // 93: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	178, // 94: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	178, // 95: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	177, // 96: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	179, // 97: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	124, // 98: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	180, // 99: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	125, // 100: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	156, // 101: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	156, // 102: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	156, // 103: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	181, // 104: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	182, // 105: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	183, // 106: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	184, // 107: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	185, // 108: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	186, // 109: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	187, // 110: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	188, // 111: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 112: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 113: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	10,  // 114: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	13,  // 115: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	16,  // 116: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	18,  // 117: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	20,  // 118: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	23,  // 119: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	25,  // 120: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	27,  // 121: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	29,  // 122: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	31,  // 123: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	35,  // 124: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	37,  // 125: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	40,  // 126: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	42,  // 127: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	67,  // 128: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	72,  // 129: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	74,  // 130: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	44,  // 131: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	46,  // 132: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	47,  // 133: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	77,  // 134: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	48,  // 135: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	49,  // 136: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	50,  // 137: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	51,  // 138: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	53,  // 139: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	56,  // 140: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	58,  // 141: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	60,  // 142: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	64,  // 143: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	78,  // 144: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	189, // 145: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	190, // 146: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	80,  // 147: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	82,  // 148: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	86,  // 149: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	84,  // 150: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	88,  // 151: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	122, // 152: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	126, // 153: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	128, // 154: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	130, // 155: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	132, // 156: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	134, // 157: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	136, // 158: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	138, // 159: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	140, // 160: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	142, // 161: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	90,  // 162: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	92,  // 163: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	65,  // 164: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	94,  // 165: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	96,  // 166: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	99,  // 167: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	101, // 168: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	102, // 169: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	104, // 170: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	106, // 171: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	108, // 172: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	116, // 173: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	118, // 174: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	114, // 175: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	109, // 176: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	110, // 177: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	112, // 178: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	143, // 179: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	120, // 180: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 181: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 182: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	11,  // 183: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	14,  // 184: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	17,  // 185: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	19,  // 186: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	21,  // 187: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	24,  // 188: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	26,  // 189: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	28,  // 190: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	30,  // 191: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	32,  // 192: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	36,  // 193: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	38,  // 194: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	41,  // 195: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	43,  // 196: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	68,  // 197: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	73,  // 198: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	75,  // 199: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	45,  // 200: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	11,  // 201: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	11,  // 202: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	11,  // 203: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	11,  // 204: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	11,  // 205: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	11,  // 206: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	52,  // 207: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	54,  // 208: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	57,  // 209: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	59,  // 210: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	61,  // 211: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	191, // 212: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	79,  // 213: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	189, // 214: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	192, // 215: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	81,  // 216: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	83,  // 217: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	87,  // 218: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	85,  // 219: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	89,  // 220: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	123, // 221: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	127, // 222: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	129, // 223: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	131, // 224: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	133, // 225: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	135, // 226: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	137, // 227: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	139, // 228: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	141, // 229: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	141, // 230: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	91,  // 231: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	93,  // 232: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	66,  // 233: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	95,  // 234: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	97,  // 235: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	100, // 236: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	193, // 237: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	103, // 238: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	105, // 239: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	107, // 240: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	115, // 241: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	117, // 242: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	119, // 243: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	115, // 244: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	115, // 245: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	111, // 246: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	113, // 247: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	144, // 248: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	121, // 249: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	181, // [181:250] is the sub-list for method output_type
+	112, // [112:181] is the sub-list for method input_type
+	112, // [112:112] is the sub-list for extension type_name
+	112, // [112:112] is the sub-list for extension extendee
+	0,   // [0:112] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -9547,14 +9719,14 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_spec_proto_init()
 	file_engine_api_state_proto_init()
 	file_engine_api_tunnel_proto_init()
-	file_engine_api_cluster_proto_msgTypes[141].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[142].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   154,
+			NumMessages:   155,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

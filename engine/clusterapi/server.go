@@ -190,60 +190,6 @@ func (s *Server) ListReleases(
 	return connect.NewResponse(out), nil
 }
 
-// ListTasks returns the tasks of a stack, a service or a node, or all.
-func (s *Server) ListTasks(
-	ctx context.Context, r *connect.Request[api.ListTasksRequest],
-) (*connect.Response[api.ListTasksResponse], error) {
-	v, only := s.Store.View(), ""
-	switch {
-	case r.Msg.Stack != "" && v.Stack(r.Msg.Stack) == nil:
-		return nil, notFound(v, "stack", r.Msg.Stack)
-	case r.Msg.Service != "" && v.Service(r.Msg.Service) == nil:
-		return nil, notFound(v, "service", r.Msg.Service)
-	case r.Msg.Node != "":
-		n, err := node(v, r.Msg.Node)
-		if err != nil {
-			return nil, err
-		}
-		only = n.Id
-	}
-	out := &api.ListTasksResponse{NodeNames: map[string]string{}, Images: map[string]string{}}
-	for _, n := range v.Nodes() {
-		out.NodeNames[n.Id] = n.Name
-	}
-	for _, svc := range v.Services() {
-		if r.Msg.Stack != "" && svc.Stack != r.Msg.Stack || r.Msg.Service != "" && svc.Id != r.Msg.Service {
-			continue
-		}
-		images := map[string]string{} // by version
-		for _, t := range v.TasksOf(svc.Id) {
-			if (r.Msg.All || !state.Ended(t.Status.GetState())) && (only == "" || only == t.NodeId) {
-				out.Tasks = append(out.Tasks, reached(t))
-				image, known := images[t.Version]
-				if !known {
-					image = v.Version(svc.Id, t.Version).GetTask().GetImage()
-					images[t.Version] = image
-				}
-				if image != "" {
-					out.Images[t.Id] = image
-				}
-			}
-		}
-	}
-	return connect.NewResponse(out), nil
-}
-
-// reached returns a task as operators should see it: while its node is unreachable, it isn't ready,
-// whatever its agent last reported.
-func reached(t *api.Task) *api.Task {
-	if !t.Unreachable || !t.Status.GetReady() {
-		return t
-	}
-	t = proto.CloneOf(t)
-	t.Status.Ready = false
-	return t
-}
-
 // ListNodes returns all nodes.
 func (s *Server) ListNodes(
 	ctx context.Context, _ *connect.Request[api.ListNodesRequest],

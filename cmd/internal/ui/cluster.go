@@ -120,7 +120,7 @@ func (s *snapshot) tile(t *api.Task) tile {
 	_, name, _ := strings.Cut(t.SlotId, "/")
 	st := tileState(t)
 	title := t.Id + ": " + st
-	if why := view.TaskReason(t); why != "" {
+	if why := api.TaskReason(t); why != "" {
 		title += ": " + why
 	}
 	return tile{taskPath(t.Id), name, title, st, s.hues[t.ServiceId]}

@@ -78,7 +78,7 @@ func (s *session) explain(ctx context.Context, id string) (*tree.Element, error)
 		}
 		for _, t := range slot.Tasks {
 			row.Attempts = append(row.Attempts, attempt{
-				t, api.StateName(t.Status.GetState()), slot.NodeNames[t.NodeId], view.TaskReason(t), view.ExitCode(t),
+				t, api.StateName(t.Status.GetState()), slot.NodeNames[t.NodeId], api.TaskReason(t), view.ExitCode(t),
 			})
 		}
 		slots = append(slots, row)
@@ -122,7 +122,7 @@ func (s *snapshot) taskRow(t *api.Task) *tree.Element {
 func (s *snapshot) taskData(t *api.Task) taskRow {
 	row := taskRow{
 		Task: t, Tile: s.tile(t), State: api.StateName(t.Status.GetState()), Node: s.tasks.NodeNames[t.NodeId],
-		Image: spec.Tag(s.tasks.Images[t.Id]), Why: view.TaskReason(t),
+		Image: spec.Tag(s.tasks.Images[t.Id]), Why: api.TaskReason(t),
 	}
 	row.Usage = usageOf(s.usage, row.Node, t.Id)
 	h := usageOf(s.history, row.Node, t.Id).GetHistory()

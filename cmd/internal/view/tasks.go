@@ -21,43 +21,40 @@ func PrintTasks(cmd *cobra.Command, request *api.ListTasksRequest, output string
 	if err != nil {
 		return err
 	}
+	request.Summaries = output != "json"
 	r, err := client.ListTasks(cmd.Context(), connect.NewRequest(request))
 	if err != nil {
 		return err
 	}
-	tasks := r.Msg.Tasks
-	slices.SortFunc(tasks, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })
-	if output == "json" {
-		return cli.PrintMessages(cmd, tasks)
+	if !request.Summaries {
+		slices.SortFunc(r.Msg.Tasks, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })
+		return cli.PrintMessages(cmd, r.Msg.Tasks)
 	}
-	t := cli.Table{Wide: 7, Header: []string{
+	return taskTable(r.Msg).Print(cmd, output)
+}
+
+func taskTable(r *api.ListTasksResponse) *cli.Table {
+	all := r.Summaries
+	for _, t := range r.Tasks { // from an older engine
+		all = append(all, api.Summarize(t, r.NodeNames[t.NodeId], spec.Tag(r.Images[t.Id])))
+	}
+	slices.SortFunc(all, func(a, b *api.TaskSummary) int { return cli.CompareIDs(a.Id, b.Id) })
+	t := &cli.Table{Wide: 7, Header: []string{
 		"TASK", "STATE", "READY", "NODE", "IMAGE", "FOR", "WHY", "UNTIL", "VERSION", "ADDRESS", "RUNTIME ID",
 	}}
-	for _, task := range tasks {
-		s := task.Status
-		since := s.GetStateSince()
-		if task.Wait != nil && task.Wait.Since != nil {
-			since = task.Wait.Since
-		}
+	for _, s := range all {
 		until := ""
-		if d := task.Wait.GetDeadline(); d != nil {
-			until = d.AsTime().Local().Format("15:04:05")
+		if s.Deadline != nil {
+			until = s.Deadline.AsTime().Local().Format("15:04:05")
 		}
-		state := api.StateName(s.GetState())
-		if task.Unreachable {
-			state = "unreachable"
-		}
-		t.Add(task.Id, state, yesNo[s.GetReady()], r.Msg.NodeNames[task.NodeId],
-			spec.Tag(r.Msg.Images[task.Id]), cli.Ago(since), TaskReason(task), until, task.Version,
-			s.GetAddress(), cli.ShortID(s.GetRuntimeId()))
-		if s.GetState() < api.TaskState_TASK_STATE_COMPLETE {
-			for _, side := range s.GetSidecars() {
-				t.Add("  "+side.Name, api.StateName(side.State), yesNo[side.Ready], "", "", cli.Ago(side.StateSince),
-					sidecarReason(side), "", "", "", cli.ShortID(side.RuntimeId))
-			}
+		t.Add(s.Id, s.State, yesNo[s.Ready], s.Node, s.Image, cli.Ago(s.Since), s.Reason, until, s.Version, s.Address,
+			s.RuntimeId)
+		for _, side := range s.Sidecars {
+			t.Add("  "+side.Name, api.StateName(side.State), yesNo[side.Ready], "", "", cli.Ago(side.StateSince),
+				sidecarReason(side), "", "", "", cli.ShortID(side.RuntimeId))
 		}
 	}
-	return t.Print(cmd, output)
+	return t
 }
 
 var yesNo = map[bool]string{true: "yes", false: "no"}
@@ -73,21 +70,6 @@ func sidecarReason(s *api.SidecarStatus) string {
 		why = strings.TrimPrefix(why+"; "+restarts, "; ")
 	}
 	return why
-}
-
-// TaskReason returns what a task waits for, or why it has ended.
-func TaskReason(t *api.Task) string {
-	switch {
-	case t.Status.GetReady():
-		return t.Note
-	case t.Wait != nil:
-		return t.Wait.Reason
-	case t.Hold:
-		return strings.TrimSuffix("starts once the task before it has stopped: "+t.HoldWhy, ": ")
-	case t.Status.GetMessage() != "":
-		return api.Failure(t)
-	}
-	return t.StopReason
 }
 
 // ExitCode returns the exit code of a task that has ended by itself, or "-".

@@ -98,7 +98,7 @@ func printSlot(out io.Writer, slot *api.SlotExplanation) error {
 		for _, t := range slot.Tasks {
 			node := cmp.Or(slot.NodeNames[t.NodeId], "-")
 			columns.Row("  #"+strconv.FormatUint(t.Attempt, 10), api.StateName(t.Status.GetState()), node,
-				cli.Ago(t.Status.GetStateSince()), view.ExitCode(t), view.TaskReason(t))
+				cli.Ago(t.Status.GetStateSince()), view.ExitCode(t), api.TaskReason(t))
 		}
 		if err := columns.Flush(); err != nil {
 			return err

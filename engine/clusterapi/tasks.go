@@ -1,0 +1,84 @@
+package clusterapi
+
+import (
+	"context"
+	"slices"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// ListTasks returns the tasks of a stack, a service or a node, or all.
+func (s *Server) ListTasks(
+	ctx context.Context, r *connect.Request[api.ListTasksRequest],
+) (*connect.Response[api.ListTasksResponse], error) {
+	v, only := s.Store.View(), ""
+	switch {
+	case r.Msg.Stack != "" && v.Stack(r.Msg.Stack) == nil:
+		return nil, notFound(v, "stack", r.Msg.Stack)
+	case r.Msg.Service != "" && v.Service(r.Msg.Service) == nil:
+		return nil, notFound(v, "service", r.Msg.Service)
+	case r.Msg.Node != "":
+		n, err := node(v, r.Msg.Node)
+		if err != nil {
+			return nil, err
+		}
+		only = n.Id
+	}
+	out := &api.ListTasksResponse{NodeNames: map[string]string{}, Images: map[string]string{}}
+	nodeOf, images := v.NodeFinder(), map[[2]string]string{} // by service and version
+	for _, t := range selected(v, r.Msg, only) {
+		image, known := images[[2]string{t.ServiceId, t.Version}]
+		if !known {
+			image = v.Version(t.ServiceId, t.Version).GetTask().GetImage()
+			images[[2]string{t.ServiceId, t.Version}] = image
+		}
+		if t = reached(t); r.Msg.Summaries {
+			out.Summaries = append(out.Summaries, api.Summarize(t, nodeOf(t.NodeId).GetName(), spec.Tag(image)))
+		} else if out.Tasks = append(out.Tasks, t); image != "" {
+			out.Images[t.Id] = image
+		}
+	}
+	if !r.Msg.Summaries {
+		for _, n := range v.Nodes() {
+			out.NodeNames[n.Id] = n.Name
+		}
+	}
+	return connect.NewResponse(out), nil
+}
+
+// selected returns the tasks that a request asks for; node is the id of its node, if it names one.
+func selected(v state.View, r *api.ListTasksRequest, node string) (all []*api.Task) {
+	switch {
+	case node != "":
+		all = v.TasksOn(node)
+	case r.Service != "":
+		all = v.TasksOf(r.Service)
+	case r.Stack != "":
+		for _, svc := range v.ServicesOf(r.Stack) {
+			all = append(all, v.TasksOf(svc.Id)...)
+		}
+	default:
+		all = v.Tasks()
+	}
+	return slices.DeleteFunc(all, func(t *api.Task) bool {
+		stack, _ := spec.SplitServiceID(t.ServiceId)
+		return r.Stack != "" && stack != r.Stack || r.Service != "" && t.ServiceId != r.Service ||
+			!r.All && !state.Live(t)
+	})
+}
+
+// reached returns a task as operators should see it: while its node is unreachable, it isn't ready,
+// whatever its agent last reported.
+func reached(t *api.Task) *api.Task {
+	if !t.Unreachable || !t.Status.GetReady() {
+		return t
+	}
+	t = proto.CloneOf(t)
+	t.Status.Ready = false
+	return t
+}
