@@ -94,6 +94,7 @@ func (a *actor) start(running, ctx context.Context) {
 	switch {
 	case err == nil:
 		a.running(seen, false)
+		a.observed = &seen
 	case ctx.Err() != nil:
 	case task.HostFault(err):
 		// A container that failed to start would count as ended.
@@ -188,7 +189,7 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 			}
 		})
 	}
-	_, err := a.runtime.Wait(during, a.t.ID)
+	ended, err := a.runtime.Wait(during, a.t.ID)
 	given := during.Err() != nil
 	cancel()
 	checks.Wait() // no health report may follow what is reported below
@@ -198,6 +199,8 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 		a.end(ctx, <-failed)
 	case err != nil:
 		a.runtimeFailed(ctx, err)
+	default:
+		a.observed = &ended
 	}
 }
 

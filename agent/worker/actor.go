@@ -33,6 +33,8 @@ type actor struct {
 	// savedMessage is the task's message from before its runtime became
 	// unavailable, or nil if the runtime is available. Only run's goroutine uses it.
 	savedMessage *string
+	// observed is the task's state as the last action has just returned it, or nil. Only run's goroutine uses it.
+	observed *task.Observed
 
 	mu        sync.Mutex
 	notBefore time.Time
@@ -139,7 +141,7 @@ func (a *actor) run(ctx context.Context) {
 		var seen task.Observed
 		if a.runtime != nil {
 			var err error
-			if seen, err = a.runtime.Inspect(ctx, a.t.ID); err != nil {
+			if seen, err = a.observe(ctx); err != nil {
 				a.runtimeFailed(ctx, err)
 				continue
 			}
@@ -193,6 +195,15 @@ func (a *actor) run(ctx context.Context) {
 		}
 		act.cancel()
 	}
+}
+
+// observe returns the task's state. It only asks the runtime if the last action hasn't returned that.
+func (a *actor) observe(ctx context.Context) (task.Observed, error) {
+	if seen := a.observed; seen != nil {
+		a.observed = nil
+		return *seen, nil
+	}
+	return a.runtime.Inspect(ctx, a.t.ID)
 }
 
 type step struct {

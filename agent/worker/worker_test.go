@@ -128,6 +128,20 @@ func (r *rig) want(id string, state api.TaskState, ready bool, message string) {
 	}
 }
 
+func TestResultsOfStartAndWaitAreNotInspectedAgain(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.assign(true, as("a"))
+		r.rt.exit("a", 0)
+		r.settle(0)
+		r.want("a", complete, false, "exited with code 0")
+		for _, c := range r.w.RuntimeCalls() {
+			if c.Call == "inspect" && c.Count != 3 { // before it is prepared, started, and left alone
+				r.Errorf("it was inspected %d times", c.Count)
+			}
+		}
+	})
+}
+
 func TestRunsToItsEnd(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.rt.slow = 5 * time.Second
