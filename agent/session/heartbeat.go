@@ -21,7 +21,13 @@ func beat(ctx context.Context, every time.Duration, send func() error) {
 		if send() != nil {
 			return // the session's other goroutines learn why
 		}
-		// The jitter keeps thousands of agents from sending at the same time.
-		next.Reset(every - every/10 + rand.N(every/5))
+		next.Reset(untilBeat(time.Now(), every))
 	}
+}
+
+// untilBeat returns the pause before the next heartbeat, within 15 % of every. Jitter spreads thousands of agents over
+// the interval. Rounding lets those with synchronized clocks send in small groups, each of which wakes the leader once.
+func untilBeat(now time.Time, every time.Duration) time.Duration {
+	next := now.Add(every - every/10 + rand.N(every/5))
+	return next.Round(min(every/10, 100*time.Millisecond)).Sub(now)
 }

@@ -108,7 +108,9 @@ func (w *Wallet) Client(proto string) *tls.Config {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			w.mu.RLock()
 			defer w.mu.RUnlock()
-			return w.pair, nil
+			own := *w.pair // servers ignore the rest of the chain, but keep it in memory for each connection
+			own.Certificate = own.Certificate[:min(1, len(own.Certificate))]
+			return &own, nil
 		},
 		InsecureSkipVerify: true, // VerifyConnection does it, with the current roots
 		VerifyConnection: func(s tls.ConnectionState) error {
