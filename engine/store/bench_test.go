@@ -3,11 +3,15 @@ package store_test
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
 	"orch/engine/store"
 )
 
@@ -132,4 +136,48 @@ func BenchmarkFailover(b *testing.B) {
 			b.Logf("ms: %.0f", took)
 		})
 	}
+}
+
+// The longest write while a snapshot of a million tasks is written, and in the same time without one. A write includes
+// the sync of the disk.
+func BenchmarkWritesDuringASnapshot(b *testing.B) {
+	s := lead(b, sealed(b.TempDir()))
+	defer shut(b, s)
+	write := func(c *api.Command) time.Duration {
+		began := time.Now()
+		_, err := s.Propose(b.Context(), c)
+		require.NoError(b, err)
+		return time.Since(began)
+	}
+	stack := &api.StackSpec{Name: "s", Services: []*api.ServiceSpec{{Name: "web", Task: &api.TaskSpec{}}}}
+	write(&api.Command{Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
+		Release: &api.Release{Stack: "s", Spec: stack}, Versions: map[string]string{"web": "v"},
+	}}})
+	for entry := range 1000 {
+		c := &api.Changes{}
+		for i := range 1000 {
+			slot := fmt.Sprint("s/web.", 1000*entry+i)
+			c.PutSlots = append(c.PutSlots, &api.Slot{Id: slot, ServiceId: "s/web"})
+			c.Create = append(c.Create, &api.Task{
+				Id: slot + "#1", SlotId: slot, ServiceId: "s/web", Status: &api.TaskStatus{Message: rand.Text()},
+			})
+		}
+		write(&api.Command{Kind: &api.Command_Changes{Changes: c}})
+	}
+	_, tasks := s.View().Size()
+	require.Equal(b, 1_000_000, tasks)
+	var during, without time.Duration
+	for b.Loop() {
+		done, began := make(chan error, 1), time.Now()
+		go func() { done <- s.Snapshot() }()
+		for len(done) == 0 {
+			during = max(during, write(putNode("n")))
+		}
+		require.NoError(b, <-done)
+		for end := time.Now().Add(time.Since(began)); time.Now().Before(end); {
+			without = max(without, write(putNode("n")))
+		}
+	}
+	b.ReportMetric(1000*during.Seconds(), "during-ms")
+	b.ReportMetric(1000*without.Seconds(), "without-ms")
 }

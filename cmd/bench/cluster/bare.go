@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"net/http"
 	"strings"
 	"time"
 
@@ -25,6 +28,10 @@ func bare(ctx context.Context, w *world, rounds int, t *table) error {
 				return err
 			}
 			t.add(name, create, took)
+			if took, err = replaceBare(ctx, w, network); err != nil {
+				return err
+			}
+			t.add(name, crash, took)
 			if err := removeAll(ctx, w); err != nil {
 				return err
 			}
@@ -48,6 +55,25 @@ func runBare(ctx context.Context, w *world, network string) (time.Duration, erro
 		})
 	}
 	err := all.Wait()
+	return time.Since(started), err
+}
+
+// replaceBare kills a container and starts another one by Docker's API: the least that a replacement takes.
+func replaceBare(ctx context.Context, w *world, network string) (time.Duration, error) {
+	all, err := w.running(ctx, w.Hosts)
+	if len(all) == 0 {
+		return 0, cmp.Or(err, errors.New("no container runs"))
+	}
+	var next container
+	post := func(path string, body, answer any) {
+		if err == nil {
+			err = w.ask(ctx, all[0].on, http.MethodPost, "/containers/"+path, body, answer)
+		}
+	}
+	started := time.Now()
+	post(all[0].ID+"/kill", nil, nil)
+	post("create", map[string]any{"Image": image1, "HostConfig": map[string]string{"NetworkMode": network}}, &next)
+	post(next.ID+"/start", nil, nil)
 	return time.Since(started), err
 }
 

@@ -35,8 +35,8 @@ type system interface {
 	write(ctx context.Context, through *hosts.Host, name string) error
 	drain(ctx context.Context, h *hosts.Host) error
 	activate(ctx context.Context, h *hosts.Host) error
-	// memory returns that of the cluster's processes on a host, in bytes.
-	memory(h *hosts.Host) (uint64, error)
+	// processes returns the names of the cluster's processes on a host.
+	processes() []string
 }
 
 // stopper is a system whose process can be stopped on a host while its tasks keep
@@ -57,7 +57,7 @@ type meter struct {
 // measure takes all measurements. Their order matters: each starts with the state
 // that the previous one leaves. One that fails is skipped and its error printed.
 func measure(ctx context.Context, w *world, s system, rounds int, t column) error {
-	before, err := memory(w, (&swarm{world: w}).memory)
+	before, err := memory(w, "dockerd")
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func measure(ctx context.Context, w *world, s system, rounds int, t column) erro
 		run    func(context.Context) error
 	}{
 		{"create", rounds, m.create},
-		{"memory", 1, func(context.Context) error { return m.weigh(before, t) }},
+		{"idle", 1, func(ctx context.Context) error { return errors.Join(m.idle(ctx, t), m.weigh(before, t)) }},
 		{"update", 1, m.update},
 		{"failed update", rounds, m.failed},
 		{"crash", 1, func(ctx context.Context) error { return m.crash(ctx, rounds) }},
@@ -149,30 +149,6 @@ func (m *meter) create(ctx context.Context) error {
 		m.add(create, took)
 	}
 	return err
-}
-
-// weigh measures memory. before is dockerd's before the cluster was formed.
-func (m *meter) weigh(before uint64, t column) error {
-	after, err := memory(m.world, m.memory)
-	if err != nil {
-		return err
-	}
-	t.note(rss, fmt.Sprintf("%d MiB", after>>20))
-	dockerd, err := memory(m.world, (&swarm{world: m.world}).memory)
-	t.note(rssDocker, fmt.Sprintf("%+d MiB (from %d)", (int64(dockerd)-int64(before))>>20, before>>20))
-	return err
-}
-
-// memory returns the mean over all hosts.
-func memory(w *world, of func(*hosts.Host) (uint64, error)) (sum uint64, err error) {
-	for _, h := range w.Hosts {
-		n, err := of(h)
-		if err != nil {
-			return 0, err
-		}
-		sum += n
-	}
-	return sum / uint64(len(w.Hosts)), nil
 }
 
 func (m *meter) update(ctx context.Context) error {

@@ -209,10 +209,7 @@ func (o *orch) activate(ctx context.Context, h *hosts.Host) error {
 	return err
 }
 
-// memory includes the processes of the data plane.
-func (o *orch) memory(h *hosts.Host) (uint64, error) {
-	return h.Memory("orch", "orch-mesh", "orch-proxy")
-}
+func (o *orch) processes() []string { return []string{"orch", "orch-mesh", "orch-proxy"} }
 
 func (o *orch) stop(h *hosts.Host, signal syscall.Signal) error { return h.Signal(signal, "orch") }
 

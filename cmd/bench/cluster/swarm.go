@@ -174,4 +174,4 @@ func (s *swarm) activate(ctx context.Context, h *hosts.Host) error {
 	return err
 }
 
-func (s *swarm) memory(h *hosts.Host) (uint64, error) { return h.Memory("dockerd") }
+func (s *swarm) processes() []string { return []string{"dockerd"} }

@@ -21,6 +21,8 @@ const (
 	leaderWrite = "leader cut off to next write"
 	leaderTasks = "leader's host cut off to 12 running elsewhere"
 	back        = "healed to whole, nothing twice"
+	idleCPU     = "idle: part of a core on a host"
+	idleWakeups = "idle: wake-ups of threads per second"
 	rss         = "memory of a manager or engine, 12 running"
 	rssDocker   = "dockerd's part of it, above idle"
 )
@@ -28,16 +30,18 @@ const (
 var lines = []struct{ what, goal string }{
 	{form, ""},
 	{create, "orch/bare 1.25"},
-	{update, "orch/swarm 0.7"},
+	{update, "orch/swarm 0.4"},
 	{rolledBack, "orch/swarm 1"},
-	{crash, "1s"},
+	{crash, "0.4s"},
 	{drain, ""},
 	{stopped, "0.5s"},
-	{hostCut, "6s"},
+	{hostCut, "5s"},
 	{leaderWrite, "2s"},
-	{leaderTasks, "8s"},
+	{leaderTasks, "6s"},
 	{back, ""},
-	{rss, "60 MiB"},
+	{idleCPU, "0.5 %"},
+	{idleWakeups, ""},
+	{rss, "50 MiB"},
 	{rssDocker, ""},
 }
 

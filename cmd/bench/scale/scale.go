@@ -33,6 +33,7 @@ type result struct {
 	shape
 	took, cpu  time.Duration // until all tasks were ready
 	idle       float64       // cores, before there were tasks
+	traffic    float64       // bytes per second and node meanwhile
 	node, task float64       // bytes of heap for each
 	ps         time.Duration // of `orch ps`, the whole command
 	lag        time.Duration // from a crash until the next task is assigned
@@ -79,7 +80,9 @@ func (c *cluster) measure(s shape) result {
 	c.join()
 	pause()
 	joined := c.heap(e, "nodes")
+	c.seen(true)
 	took, cpu := c.cost(e, "idle", pause)
+	r.traffic = float64(c.seen(false).Bytes) / took.Seconds() / float64(c.Nodes)
 	r.idle, r.node = cpu.Seconds()/took.Seconds(), (joined-empty)/float64(c.Nodes)
 
 	r.took, r.cpu = c.cost(e, "deploy", func() { c.deploy(e, s.request()) })
@@ -132,6 +135,7 @@ func (c Config) print(all []result) error {
 	row("tasks per CPU second", "%.0f", func(r result) any { return speed(r) })
 	row("ratio to the first", "%.2f", func(r result) any { return speed(r) / speed(all[0]) })
 	row("cores for idle nodes", "%.3f", func(r result) any { return r.idle })
+	row("traffic of an idle node, with TLS", "%.0f B/s", func(r result) any { return r.traffic })
 	row("heap per node", "%.0f KB", func(r result) any { return r.node / 1000 })
 	row("heap per task", "%.1f KB", func(r result) any { return r.task / 1000 })
 	row("orch ps", "%v", func(r result) any {

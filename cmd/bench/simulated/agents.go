@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -26,11 +27,14 @@ type Fleet struct {
 	watched string               // prefix of the ids of the tasks that Seen is about
 	crashed map[string]time.Time // by slot, until it has its next task
 	seen    Seen
+	synced  map[string]bool // by node
+	bytes   atomic.Int64
 }
 
 // Seen is what the agents have seen.
 type Seen struct {
-	Synced    int             // full updates of the endpoint table
+	Synced    int             // nodes that have got a whole endpoint table
+	Bytes     int64           // sent and received, with TLS
 	Updates   int             // other updates with endpoints
 	Endpoints int             // in all updates
 	Touched   int             // tasks that were started or stopped, other than for a crash
@@ -44,7 +48,7 @@ func Agents(
 	ctx context.Context, client apiconnect.ClusterServiceClient, engines []string, n int, stack string,
 	work *sync.WaitGroup,
 ) (*Fleet, error) {
-	f := &Fleet{watched: stack + "/", crashed: map[string]time.Time{}}
+	f := &Fleet{watched: stack + "/", crashed: map[string]time.Time{}, synced: map[string]bool{}}
 	var joins errgroup.Group
 	joins.SetLimit(joinAtOnce)
 	all := make([]session.Config, n)
@@ -54,7 +58,7 @@ func Agents(
 		id := fmt.Sprintf("node-%05d", i)
 		all[i] = session.Config{
 			NodeID: id, Name: id, Engines: func() []string { return engines },
-			Worker: w, Network: &network{}, Unpack: f.unpack, Logger: slog.New(slog.DiscardHandler),
+			Worker: w, Network: &network{fleet: f, node: id}, Unpack: f.unpack, Logger: slog.New(slog.DiscardHandler),
 			Answer: func(context.Context, *api.Ask) *api.Answer { return &api.Answer{Error: "it is simulated"} },
 			Facts: session.NewFacts(&api.NodeFacts{
 				Hostname: id, CpusMilli: 64_000, Memory: 64 << 30,
@@ -62,7 +66,7 @@ func Agents(
 			}),
 		}
 		joins.Go(func() (err error) {
-			all[i].Client, err = admit(ctx, client, id)
+			all[i].Client, err = f.admit(ctx, client, id)
 			return err
 		})
 	}
@@ -79,7 +83,7 @@ func Agents(
 const joinAtOnce = 64
 
 // admit admits a worker, and returns a client with its certificate.
-func admit(ctx context.Context, client apiconnect.ClusterServiceClient, id string) (*http.Client, error) {
+func (f *Fleet) admit(ctx context.Context, client apiconnect.ClusterServiceClient, id string) (*http.Client, error) {
 	key, err := ca.NewKey()
 	if err != nil {
 		return nil, err
@@ -99,7 +103,7 @@ func admit(ctx context.Context, client apiconnect.ClusterServiceClient, id strin
 		return nil, err
 	}
 	return &http.Client{Transport: &http.Transport{
-		TLSClientConfig: w.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true,
+		TLSClientConfig: w.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true, DialContext: f.dial,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: api.PingAfter},
 	}}, nil
 }
@@ -109,7 +113,10 @@ func (f *Fleet) Seen(reset bool) Seen {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	seen := f.seen
-	if seen.Missing = len(f.crashed); reset {
+	seen.Missing, seen.Synced, seen.Bytes = len(f.crashed), len(f.synced), f.bytes.Load()
+	if reset {
+		clear(f.synced)
+		f.bytes.Store(0)
 		f.seen = Seen{}
 	}
 	return seen

@@ -81,11 +81,18 @@ func (w *worker) Logs(context.Context, *api.LogRequest, func(*api.LogBatch) erro
 
 // network applies the endpoint table at once. It implements session.Network.
 type network struct {
+	fleet   *Fleet
+	node    string
 	epoch   atomic.Uint64
 	changed wake.Signal
 }
 
 func (n *network) Follow(m *api.Endpoints) {
+	if m.Full {
+		n.fleet.mu.Lock()
+		n.fleet.synced[n.node] = true
+		n.fleet.mu.Unlock()
+	}
 	n.epoch.Store(m.Epoch)
 	n.changed.Set()
 }

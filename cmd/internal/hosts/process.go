@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // Processes returns the ids of the host's processes whose executable has one of
@@ -149,4 +150,24 @@ func resident(pid int) (own, file uint64, err error) {
 		}
 	}
 	return own, file, nil
+}
+
+// Work returns the CPU time that the threads of Processes(names...) have used, and how often they were given a core.
+func (h *Host) Work(names ...string) (cpu time.Duration, wakeups int64, err error) {
+	all, err := h.Processes(names...)
+	for _, pid := range all {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
+		for _, file := range threads {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				continue // it ended
+			}
+			var ran, waited, turns int64
+			if _, err := fmt.Sscan(string(text), &ran, &waited, &turns); err != nil {
+				return 0, 0, fmt.Errorf("%s: %w", file, err)
+			}
+			cpu, wakeups = cpu+time.Duration(ran), wakeups+turns
+		}
+	}
+	return cpu, wakeups, err
 }
