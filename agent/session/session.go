@@ -186,8 +186,8 @@ func (s *keeper) connect(ctx context.Context, engine string) error {
 	defer cancel()
 	client := s.newClient()
 	// Engines compress messages themselves, once for all agents.
-	s.client = apiconnect.NewAgentServiceClient(
-		client, "https://"+engine, connect.WithGRPC(), connect.WithAcceptCompression("gzip", nil, nil))
+	s.client = apiconnect.NewAgentServiceClient(wholeMessages{client}, "https://"+engine,
+		connect.WithGRPC(), connect.WithAcceptCompression("gzip", nil, nil))
 	stream := s.client.Session(ctx)
 	// Canceling the context alone doesn't end a call whose request is still being written.
 	s.closing.Go(func() {
