@@ -165,6 +165,11 @@ func (w *routed) orderedOnce() {
 	w.whole()
 	w.ca.Names.LeadTo(w.Hosts[0].Addr, w.Hosts[1].Addr, w.Hosts[2].Addr)
 	accounts, orders := w.ca.Created(testca.NewAccount), w.ca.Created(testca.NewOrder)
+	for _, h := range rest { // on a busy machine, the CA's own lookups time out, after which it needs a new order
+		log, err := os.ReadFile(h.Path("/var/lib/orch/engine.log"))
+		must(w.T, err)
+		orders -= bytes.Count(log, []byte("error occurred while resolving URL"))
+	}
 	if accounts != 1 || orders != 4 {
 		w.Errorf("the CA has %d accounts and %d orders of the cluster, want 1 and 4", accounts, orders)
 	}

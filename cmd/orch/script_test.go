@@ -34,6 +34,10 @@ const awaited = 3 * time.Minute
 func TestMain(m *testing.M) { os.Exit(testMain(m)) }
 
 func testMain(m *testing.M) int {
+	if os.Getenv(asBrowser) != "" {
+		fmt.Fprintln(os.Stderr, "cannot start the browser:", execBrowser())
+		return 1
+	}
 	var err error
 	if bin, err = os.MkdirTemp("", "orch-test"); err == nil {
 		defer os.RemoveAll(bin)
