@@ -134,10 +134,12 @@ func TestResultsOfStartAndWaitAreNotInspectedAgain(t *testing.T) {
 		r.rt.exit("a", 0)
 		r.settle(0)
 		r.want("a", complete, false, "exited with code 0")
+		calls := map[string]int{}
 		for _, c := range r.w.RuntimeCalls() {
-			if c.Call == "inspect" && c.Count != 3 { // before it is prepared, started, and left alone
-				r.Errorf("it was inspected %d times", c.Count)
-			}
+			calls[c.Call] = int(c.Count)
+		}
+		if n := calls["inspect"]; n != 3 { // before it is prepared, started, and left alone
+			r.Errorf("it was inspected %d times", n)
 		}
 	})
 }

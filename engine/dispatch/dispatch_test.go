@@ -96,6 +96,7 @@ func newRig(t *testing.T) *rig {
 		r.server.Close()
 		r.check(r.store.Close())
 	})
+	r.eventually("the dispatcher accepts sessions", func() bool { return r.d.Followed().InFlight != nil })
 	return r
 }
 

@@ -205,7 +205,7 @@ func (l *Loop) issued(ctx context.Context, name, issuer string, chain [][]byte, 
 
 // failed commits why a step failed, and so when there is another attempt.
 func (l *Loop) failed(ctx context.Context, step certs.Step, p *certs.Problem) error {
-	if ctx.Err() != nil {
+	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err() // this engine no longer leads; the CA has refused nothing
 	}
 	l.Logger.Warn("a CA refused a step towards a certificate", "host", step.Name, "ca", step.Issuer, "reason", p.Reason)

@@ -127,7 +127,7 @@ func (db *DB) Prefix(t *Table, prefix string) iter.Seq[any] {
 // Find is like Prefix for the rows with a key.
 func (db *DB) Find(x *Index, key string) iter.Seq[any] {
 	return func(yield func(any) bool) {
-		db.IDs(x, key)(func(id string) bool { return yield(db.Get(x.table, id)) })
+		db.IDs(x, key)(func(id string) bool { return yield(db.trees[x.table.tree].get(id)) })
 	}
 }
 
@@ -137,6 +137,9 @@ func (db *DB) IDs(x *Index, key string) iter.Seq[string] {
 		prefix := entry(key, "")
 		db.trees[x.tree].ascend(prefix, func(e string, _ any) bool {
 			id, ok := strings.CutPrefix(e, prefix)
+			if ok {
+				db.read(nil)
+			}
 			return ok && yield(id)
 		})
 	}

@@ -138,7 +138,8 @@ func TestReplacedRowsAreFreed(t *testing.T) {
 	}
 	runtime.GC()
 	kept := len(slices.DeleteFunc(old, func(p weak.Pointer[row]) bool { return p.Value() == nil }))
-	if all := db.Len(table); kept > 0 {
-		t.Errorf("%d of %d replaced rows are still in memory", kept, all)
+	if kept > 0 {
+		t.Errorf("%d replaced rows are still in memory", kept)
 	}
+	runtime.KeepAlive(db)
 }

@@ -48,7 +48,7 @@ func (v View) freePlace(n *api.Network) uint32 {
 // addressTaken reports whether a live task or a service has an address of a network.
 func (v View) addressTaken(network, address string) bool {
 	key := addressKey(network, address)
-	return exists(v.db.Find(tasksByAddress, key)) || exists(v.db.Find(servicesByAddress, key))
+	return exists(v.db.IDs(tasksByAddress, key)) || exists(v.db.IDs(servicesByAddress, key))
 }
 
 func addressKey(network, address string) string { return network + " " + address }

@@ -214,7 +214,7 @@ func collect[T any](found iter.Seq[any]) (all []T) {
 	return all
 }
 
-func exists(found iter.Seq[any]) bool {
+func exists[T any](found iter.Seq[T]) bool {
 	for range found {
 		return true
 	}

@@ -35,7 +35,7 @@ type Fleet struct {
 type Seen struct {
 	Synced    int             // nodes that have got a whole endpoint table
 	Bytes     int64           // sent and received, with TLS
-	Updates   int             // other updates with endpoints
+	Updates   int             // partial ones with endpoints
 	Endpoints int             // in all updates
 	Touched   int             // tasks that were started or stopped, other than for a crash
 	Lags      []time.Duration // from crashes until the next task was assigned

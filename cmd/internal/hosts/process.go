@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // Processes returns the ids of the host's processes whose executable has one of
@@ -156,17 +158,11 @@ func resident(pid int) (own, file uint64, err error) {
 func (h *Host) Work(names ...string) (cpu time.Duration, wakeups int64, err error) {
 	all, err := h.Processes(names...)
 	for _, pid := range all {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
-		for _, file := range threads {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				continue // it ended
+		threads, _ := procfs.AllThreads(pid) // none if it has ended
+		for _, thread := range threads {
+			if s, err := thread.Schedstat(); err == nil { // else it has ended
+				cpu, wakeups = cpu+time.Duration(s.RunningNanoseconds), wakeups+int64(s.RunTimeslices)
 			}
-			var ran, waited, turns int64
-			if _, err := fmt.Sscan(string(text), &ran, &waited, &turns); err != nil {
-				return 0, 0, fmt.Errorf("%s: %w", file, err)
-			}
-			cpu, wakeups = cpu+time.Duration(ran), wakeups+turns
 		}
 	}
 	return cpu, wakeups, err
