@@ -17,7 +17,7 @@ func TestAgentAwayForLong(t *testing.T) {
 	f.up("n1", "n1", "n2")
 	f.on("n1", "node", "label", "n2", "data=yes")
 	playbook := `
-db = service("db", command = ["sleep", "` + f.word + `"], mounts = [mount("data", "/tmp/data")],
+db = service("db", command = ["sleep", "` + f.word + `"], mounts = [mount("data", "/tmp/orch-test-volume")],
     constraints = ["node.labels.data == yes"], update = rollout(monitor = "0s"))
 every = service("every", command = ["sleep", "` + f.word + `"], mode = "global", update = rollout(monitor = "0s"))
 stack("shop", services = [db, every])`

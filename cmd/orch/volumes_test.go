@@ -17,7 +17,7 @@ func TestNodeWithVolumesLeaves(t *testing.T) {
 	f.up("n1", "n1", "n2", "n3")
 	f.on("n1", "node", "label", "n2", "data=yes")
 	playbook := `
-db = service("db", command = ["sleep", "` + f.word + `"], mounts = [mount("data", "/tmp/data")],
+db = service("db", command = ["sleep", "` + f.word + `"], mounts = [mount("data", "/tmp/orch-test-volume")],
     constraints = ["node.labels.data == yes"], reschedule_after = "0s", update = rollout(monitor = "0s"))
 stack("shop", services = [db])`
 	if err := os.WriteFile(filepath.Join(f.dir, "db.star"), []byte(playbook), 0o600); err != nil {
