@@ -61,11 +61,18 @@ func reads(t *testing.T, w *simulate.World, c *api.Command) int64 {
 	return n.Load()
 }
 
-// An event takes the same work, however many services and tasks it doesn't concern, also in its own service.
+// An event takes the same work, however many nodes, services and tasks it doesn't concern, also in its own service.
 func TestReadsOfAnEvent(t *testing.T) {
+	t.Run("tasks", func(t *testing.T) { sameReads(t, size{5, 3, 10}, size{5, 200, 10}, size{5, 3, 1000}) })
+	t.Run("nodes", func(t *testing.T) { sameReads(t, size{50, 10, 10}, size{500, 100, 10}) })
+}
+
+type size struct{ nodes, services, replicas int }
+
+func sameReads(t *testing.T, sizes ...size) {
 	var crash, join []int64
-	for _, size := range []struct{ services, replicas int }{{3, 10}, {200, 10}, {3, 1000}} {
-		w := crowded(t, 5, size.services, int32(size.replicas))
+	for _, size := range sizes {
+		w := crowded(t, size.nodes, size.services, int32(size.replicas))
 		task := w.State.View().Task("app/s1.1#1")
 		failed := &api.TaskStatus{TaskId: task.Id, State: api.TaskState_TASK_STATE_FAILED}
 		crash = append(crash, reads(t, w, &api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{

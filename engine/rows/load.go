@@ -8,6 +8,7 @@ import (
 // Loader fills a new DB. It is faster than a transaction, as it fills indexes and counts last, in the order of their
 // keys.
 type Loader struct {
+	schema *Schema
 	db     *DB
 	owner  *owner
 	ids    map[*Index]map[string][]string // by key
@@ -16,7 +17,10 @@ type Loader struct {
 
 // Load returns a Loader without rows.
 func (s *Schema) Load() *Loader {
-	return &Loader{s.Empty(), &owner{ascending: true}, map[*Index]map[string][]string{}, map[*Count]map[string]int{}}
+	return &Loader{
+		schema: s, db: s.Empty(), owner: &owner{ascending: true},
+		ids: map[*Index]map[string][]string{}, counts: map[*Count]map[string]int{},
+	}
 }
 
 // Add adds a row; that is fastest in the order of ids. It returns false if the id was added before, after which the
@@ -59,6 +63,11 @@ func (l *Loader) Done() *DB {
 	for c, counts := range l.counts {
 		for _, key := range slices.Sorted(maps.Keys(counts)) {
 			l.db.trees[c.tree].set(l.owner, key, counts[key])
+		}
+	}
+	for _, r := range l.schema.rankings {
+		for row := range l.db.Prefix(r.table, "") {
+			l.db.trees[r.tree].set(l.owner, r.entry(l.db, r.table.id(row)), true)
 		}
 	}
 	return l.db

@@ -10,7 +10,10 @@ import (
 )
 
 // Schema declares tables. The zero value has none. It must not change once it has a DB.
-type Schema struct{ trees int }
+type Schema struct {
+	trees    int
+	rankings []*Ranking
+}
 
 // Table holds rows, which are pointers of one type.
 type Table struct {
@@ -18,6 +21,7 @@ type Table struct {
 	id      func(any) string
 	indexes []*Index
 	counts  []*Count
+	ranking *Ranking // may be nil
 }
 
 // Index finds the rows of a table by keys, which needn't be unique. It only has their ids, so a write that leaves a
@@ -30,8 +34,9 @@ type Index struct {
 
 // Count counts the rows of a table by a key.
 type Count struct {
-	tree int
-	key  func(any) string
+	tree    int
+	key     func(any) string
+	ranking *Ranking // may be nil
 }
 
 func (s *Schema) next() int { s.trees++; return s.trees - 1 }
@@ -55,7 +60,7 @@ func NewIndex[T any](s *Schema, t *Table, keys func(T) []string) *Index {
 
 // NewCount declares a count. Rows with an empty key aren't counted.
 func NewCount[T any](s *Schema, t *Table, key func(T) string) *Count {
-	c := &Count{s.next(), func(row any) string {
+	c := &Count{tree: s.next(), key: func(row any) string {
 		if row == nil {
 			return ""
 		}

@@ -18,10 +18,11 @@ type row struct {
 }
 
 var (
-	schema Schema
-	table  = NewTable(&schema, func(r *row) string { return r.id })
-	byTag  = NewIndex(&schema, table, func(r *row) []string { return r.tags })
-	byTags = NewCount(&schema, table, func(r *row) string { return strings.Join(r.tags, "") })
+	schema  Schema
+	table   = NewTable(&schema, func(r *row) string { return r.id })
+	byTag   = NewIndex(&schema, table, func(r *row) []string { return r.tags })
+	byTags  = NewCount(&schema, table, func(r *row) string { return strings.Join(r.tags, "") })
+	ranking = NewRanking(&schema, table, byTags)
 )
 
 // twin is a DB with a map that has the same rows.
@@ -80,7 +81,7 @@ func TestLoadRefusesAnIDTwice(t *testing.T) {
 	}
 }
 
-// Indexes and counts equal those computed from all rows, in every DB, whatever was started on it at the same time.
+// Indexes, counts and rankings equal recomputed ones in every DB, whatever was started on it at the same time.
 func TestAgainstAMap(t *testing.T) {
 	all := []twin{{schema.Empty(), map[string]any{}}}
 	for round := range uint64(30) {
@@ -96,6 +97,11 @@ func TestAgainstAMap(t *testing.T) {
 		}
 	}
 	for i, w := range all {
+		ranked, counts := slices.Sorted(maps.Keys(w.rows)), w.db.Counts(byTags, "")
+		slices.SortStableFunc(ranked, func(a, b string) int { return counts[a] - counts[b] })
+		if !slices.Equal(slices.Collect(w.db.Ranked(ranking)), ranked) {
+			t.Errorf("DB %d has another ranking", i)
+		}
 		key, count := fmt.Sprint(i%12), 0
 		var prefixed, tagged []any
 		for _, id := range slices.Sorted(maps.Keys(w.rows)) {

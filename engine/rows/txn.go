@@ -10,7 +10,8 @@ type Txn struct {
 	*DB
 	owner   *owner
 	changes []Change
-	newest  map[rowID]int // in changes
+	newest  map[rowID]int    // in changes
+	ranked  map[rowID]string // see noteRank
 }
 
 type rowID struct {
@@ -20,7 +21,10 @@ type rowID struct {
 
 // Begin starts a transaction.
 func (db *DB) Begin() *Txn {
-	return &Txn{DB: &DB{slices.Clone(db.trees), db.reads}, owner: &owner{}, newest: map[rowID]int{}}
+	return &Txn{
+		DB: &DB{slices.Clone(db.trees), db.reads}, owner: &owner{},
+		newest: map[rowID]int{}, ranked: map[rowID]string{},
+	}
 }
 
 // Put inserts or replaces a row, which must not be changed afterwards.
@@ -39,6 +43,7 @@ func (x *Txn) Grow(n int) {
 // Commit ends the transaction. It returns its rows, and one change for each that was written, in the order of their
 // last writes.
 func (x *Txn) Commit() (*DB, []Change) {
+	x.updateRanks()
 	return x.DB, slices.DeleteFunc(x.changes, func(c Change) bool { return c == Change{} })
 }
 
@@ -53,6 +58,7 @@ func (x *Txn) track(t *Table, id string, row any) {
 
 // write sets the row with an id, or deletes it for nil, and returns the one before.
 func (x *Txn) write(t *Table, id string, row any) (old any) {
+	x.noteRank(t.ranking, id)
 	if row == nil {
 		old = x.trees[t.tree].delete(x.owner, id)
 	} else {
@@ -84,6 +90,7 @@ func (x *Txn) add(c *Count, key string, n int) {
 	if key == "" {
 		return
 	}
+	x.noteRank(c.ranking, key)
 	if n += x.Count(c, key); n == 0 {
 		x.trees[c.tree].delete(x.owner, key)
 	} else {

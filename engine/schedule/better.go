@@ -11,7 +11,7 @@ import (
 // opposite direction.
 func (p *placer) leave(requests []Request, out []Decision) {
 	first := requests[0]
-	from := p.byID[first.Leave]
+	from := p.node(first.Leave)
 	fit := p.fitting(first, from)
 	room := roomFilters(first)
 	for i, r := range requests {
@@ -34,7 +34,7 @@ func (p *placer) leave(requests []Request, out []Decision) {
 func (p *placer) fitting(r Request, also *candidate) []*candidate {
 	filters := fixedFilters(r)
 	var fit []*candidate
-	for _, c := range p.nodes {
+	for _, c := range p.all() {
 		p.prepare(c, r)
 		c.around = nil
 		if c == also || explain(filters, c) == "" {

@@ -13,7 +13,7 @@ func Explain(cluster Cluster, r Request) []*api.NodeFit {
 	p := newPlacer(cluster)
 	filters := filtersFor(r)
 	var all []*api.NodeFit
-	for _, c := range p.nodes {
+	for _, c := range p.all() {
 		p.prepare(c, r)
 		fit := &api.NodeFit{Node: c.Name}
 		if r.Pin != "" && c.Id != r.Pin {
@@ -36,7 +36,7 @@ func (p *placer) pinnedElsewhere(r Request) string {
 	if r.PinWhy == "" {
 		return "has a task of its own"
 	}
-	if c := p.byID[r.Pin]; c != nil {
+	if c := p.node(r.Pin); c != nil {
 		return fmt.Sprintf("isn't %s, where %s is", c.Name, r.PinWhy)
 	}
 	return fmt.Sprintf("isn't where %s was: on a node that was removed", r.PinWhy)

@@ -14,7 +14,11 @@ import (
 
 // Cluster is the nodes and what runs on them. state.View implements it.
 type Cluster interface {
-	Nodes() []*api.Node
+	Nodes() []*api.Node       // by id
+	Node(id string) *api.Node // nil: unknown
+	Size() (nodes, tasks int)
+	LiveOn(node string) int
+	NodesByLoad() iter.Seq[string] // ids, by LiveOn and then by id
 	// TasksOf may leave out slots that have one live task and no request.
 	TasksOf(service string) []*api.Task
 	TasksOn(node string) []*api.Task
@@ -26,7 +30,7 @@ type Cluster interface {
 // candidate is a node with its load.
 type candidate struct {
 	*api.Node
-	at    int  // in the placer's nodes
+	at    int  // in the result of the placer's all
 	rank  int  // in its byLoad
 	alone bool // the cluster's only node
 	total int  // tasks
@@ -48,11 +52,8 @@ type candidate struct {
 type occupant struct{ task, ip string }
 
 type placer struct {
-	cluster Cluster
-	nodes   []*candidate
-	byID    map[string]*candidate
-	byLoad  byLoad
-	newest  map[string]*api.Task // by slot
+	nodeSet
+	newest map[string]*api.Task // by slot
 	// perService counts live tasks of a service on each node, perSlot only the
 	// newest of each slot: the tasks that it replaces will stop soon and must not
 	// influence placement.
@@ -63,25 +64,11 @@ type placer struct {
 }
 
 func newPlacer(cluster Cluster) *placer {
-	nodes := cluster.Nodes()
-	p := &placer{
-		cluster: cluster, byID: make(map[string]*candidate, len(nodes)), newest: map[string]*api.Task{},
+	return &placer{
+		nodeSet: newNodeSet(cluster), newest: map[string]*api.Task{},
 		perService: map[string]map[string]int{}, perSlot: map[string]map[string]int{},
 		failures: map[[2]string]failures{},
 	}
-	live, all := cluster.LiveByNode(""), make([]candidate, len(nodes))
-	for i, n := range nodes {
-		c := &all[i]
-		c.Node, c.alone, c.total = n, len(nodes) == 1, live[n.Id]
-		p.nodes = append(p.nodes, c)
-		p.byID[n.Id] = c
-	}
-	slices.SortFunc(p.nodes, func(a, b *candidate) int { return cmp.Compare(a.Id, b.Id) })
-	for i, c := range p.nodes {
-		c.at = i
-		heap.Push(&p.byLoad, c)
-	}
-	return p
 }
 
 // countService counts the tasks of a service by node, once.
@@ -165,15 +152,15 @@ func (c *candidate) reserve(task string, s *api.TaskSpec) {
 // until there are enough. With spread, any node may be the best. No task may be added meanwhile.
 func (p *placer) candidates(r Request, enough func() bool) iter.Seq[*candidate] {
 	if r.Pin == "" && len(r.Service.Spec.GetPlacement().GetSpread()) > 0 {
-		return slices.Values(p.nodes)
+		return slices.Values(p.all())
 	}
 	return func(yield func(*candidate) bool) {
-		first := p.byID[cmp.Or(r.Pin, r.Keep)]
+		first := p.node(cmp.Or(r.Pin, r.Keep))
 		if first != nil && !yield(first) || r.Pin != "" {
 			return
 		}
 		var seen []*candidate
-		for more := true; more && len(p.byLoad) > 0 && !enough(); {
+		for more := true; more && !enough() && p.readLeastBusy(); {
 			c := heap.Pop(&p.byLoad).(*candidate)
 			seen, more = append(seen, c), c == first || yield(c)
 		}
@@ -181,26 +168,4 @@ func (p *placer) candidates(r Request, enough func() bool) iter.Seq[*candidate] 
 			heap.Push(&p.byLoad, c)
 		}
 	}
-}
-
-// byLoad is a heap of nodes by their number of tasks, and then by id.
-type byLoad []*candidate
-
-// Len, Less, Swap, Push and Pop implement heap.Interface.
-func (q byLoad) Len() int { return len(q) }
-func (q byLoad) Less(i, j int) bool {
-	return q[i].total < q[j].total || q[i].total == q[j].total && q[i].at < q[j].at
-}
-func (q byLoad) Swap(i, j int) {
-	q[i], q[j] = q[j], q[i]
-	q[i].rank, q[j].rank = i, j
-}
-func (q *byLoad) Push(x any) {
-	x.(*candidate).rank = len(*q)
-	*q = append(*q, x.(*candidate))
-}
-func (q *byLoad) Pop() any {
-	c := (*q)[len(*q)-1]
-	*q = (*q)[:len(*q)-1]
-	return c
 }

@@ -1,7 +1,9 @@
 package schedule_test
 
 import (
+	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"testing"
 
@@ -23,7 +25,30 @@ func (l listed) where(is func(*api.Task) bool) []*api.Task {
 	return slices.DeleteFunc(slices.Clone(l.tasks), func(t *api.Task) bool { return !is(t) })
 }
 
-func (l listed) Nodes() []*api.Node { return l.nodes }
+func (l listed) Nodes() []*api.Node {
+	return slices.SortedFunc(slices.Values(l.nodes), func(a, b *api.Node) int { return cmp.Compare(a.Id, b.Id) })
+}
+
+func (l listed) Node(id string) *api.Node {
+	if i := slices.IndexFunc(l.nodes, func(n *api.Node) bool { return n.Id == id }); i >= 0 {
+		return l.nodes[i]
+	}
+	return nil
+}
+
+func (l listed) Size() (nodes, tasks int) { return len(l.nodes), len(l.tasks) }
+
+func (l listed) LiveOn(id string) int { return l.count(state.Live)[id] }
+
+func (l listed) NodesByLoad() iter.Seq[string] {
+	var ids []string
+	for _, n := range l.Nodes() {
+		ids = append(ids, n.Id)
+	}
+	live := l.count(state.Live)
+	slices.SortStableFunc(ids, func(a, b string) int { return live[a] - live[b] })
+	return slices.Values(ids)
+}
 
 func (l listed) TasksOf(id string) []*api.Task {
 	return l.where(func(t *api.Task) bool { return t.ServiceId == id })
@@ -43,7 +68,7 @@ func (l listed) count(is func(*api.Task) bool) map[string]int {
 }
 
 func (l listed) LiveByNode(id string) map[string]int {
-	return l.count(func(t *api.Task) bool { return (id == "" || t.ServiceId == id) && state.Live(t) })
+	return l.count(func(t *api.Task) bool { return t.ServiceId == id && state.Live(t) })
 }
 
 func (l listed) FailuresByNode(id, version string) (failures, hostFaults map[string]int) {
@@ -68,11 +93,16 @@ func TestFewCandidatesSuffice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		number := func(most int) int { return rapid.IntRange(0, most).Draw(t, "n") }
 		var nodes []*api.Node
-		for i := range 1 + number(12) {
+		for i := range 1 + number(30) {
 			nodes = append(nodes, &api.Node{Id: fmt.Sprint(i), Status: api.NodeUp, Facts: &api.NodeFacts{
 				CpusMilli: int64(number(9)), Runtimes: []*api.RuntimeFacts{{Name: api.RuntimeProcess}},
 			}})
 		}
+		var tasks []*api.Task
+		for range number(60) {
+			tasks = append(tasks, &api.Task{ServiceId: "s/other", NodeId: fmt.Sprint(number(30))})
+		}
+		none := func(*api.Task) *api.TaskSpec { return nil }
 		var few, all []schedule.Request
 		for range 1 + number(10) {
 			id, keep, avoid := fmt.Sprint("s/", number(3)), fmt.Sprint(number(20)), fmt.Sprint(number(20))
@@ -88,7 +118,8 @@ func TestFewCandidatesSuffice(t *testing.T) {
 				all = append(all, r)
 			}
 		}
-		if got, want := placeOn(nodes, nil, nil, few), placeOn(nodes, nil, nil, all); !slices.Equal(got, want) {
+		got, want := placeOn(nodes, tasks, none, few), placeOn(nodes, tasks, none, all)
+		if !slices.Equal(got, want) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 	})

@@ -83,7 +83,7 @@ func alike(a, b Request) bool {
 func (p *placer) vacate(requests []Request) {
 	for _, r := range requests {
 		old := p.newest[r.Task.SlotId]
-		if r.Leave == "" && old != nil && old.Id != r.Task.Id && p.byID[old.NodeId] != nil {
+		if r.Leave == "" && old != nil && old.Id != r.Task.Id && p.node(old.NodeId) != nil {
 			p.perSlot[old.ServiceId][old.NodeId]--
 			delete(p.newest, r.Task.SlotId)
 		}
@@ -147,7 +147,7 @@ func (p *placer) group(requests []Request, out []Decision) {
 			break
 		}
 		if out[i].Node == "" {
-			out[i].Reason = refused.text(len(p.nodes))
+			out[i].Reason = refused.text(p.size)
 			if first.Pin != "" {
 				out[i].Reason = "its node is gone"
 				if first.PinWhy != "" {
@@ -155,7 +155,7 @@ func (p *placer) group(requests []Request, out []Decision) {
 						"`orch node rm --abandon-volumes` lets it start on an empty one"
 				}
 				for why := range refused {
-					out[i].Reason = pinned(first, p.byID[first.Pin], why)
+					out[i].Reason = pinned(first, p.node(first.Pin), why)
 				}
 			}
 		}
@@ -174,7 +174,7 @@ func (p *placer) neighbourhoods(fit []*candidate, service string, spread []strin
 	}
 	paths := p.domains(spread)
 	for node, n := range p.perSlot[service] {
-		if c := p.byID[node]; c != nil && n > 0 {
+		if c := p.node(node); c != nil && n > 0 {
 			for _, name := range paths[c.at] {
 				*count(name) += n
 			}
@@ -194,8 +194,8 @@ func (p *placer) domains(spread []string) [][]string {
 	if all, known := p.paths[key]; known {
 		return all
 	}
-	all := make([][]string, len(p.nodes))
-	for i, c := range p.nodes {
+	all := make([][]string, p.size)
+	for i, c := range p.all() {
 		path := ""
 		for _, key := range spread {
 			path += "/" + spec.NodeValue(c.Node, key)

@@ -61,7 +61,7 @@ type movable struct {
 
 func (r *rebalancer) movable(v state.View, svc *api.Service) *movable {
 	if svc.Removed || svc.Spec.GetMode() != api.ModeReplicated || !v.Settled(svc) ||
-		v.Stack(svc.Stack).GetStopped() || len(r.nodes) < 2 {
+		v.Stack(svc.Stack).GetStopped() || r.size < 2 {
 		return nil
 	}
 	m := &movable{svc: svc, spec: v.Version(svc.Id, svc.Version).GetTask(), on: map[*candidate][]*api.Task{}}
@@ -77,7 +77,7 @@ func (r *rebalancer) movable(v state.View, svc *api.Service) *movable {
 			return nil // a replacement is under way
 		}
 		slots[t.SlotId] = true
-		c := r.byID[t.NodeId]
+		c := r.node(t.NodeId)
 		if c != nil && state.Serving(t) && t.Version == svc.Version && t.Run == 0 {
 			m.on[c] = append(m.on[c], t)
 		}

@@ -1,15 +1,18 @@
 package state
 
 import (
+	"iter"
+
 	"orch/engine/api"
 	"orch/engine/rows"
 )
 
 // Counts of tasks, so that placement needn't read them.
 var (
-	liveTasksByNode    = countByNode(Live, func(*api.Task) string { return "" })
+	liveTasksByNode    = countByNode(Live, nil)
 	liveTasksByService = countByNode(Live, (*api.Task).GetServiceId)
-	changingByNode     = countByNode(Changing, func(*api.Task) string { return "" })
+	changingByNode     = countByNode(Changing, nil)
+	nodesByLoad        = rows.NewRanking(schema, nodeTable, liveTasksByNode)
 
 	failuresByVersion = countByNode(func(t *api.Task) bool {
 		return t.Status.GetState() == api.TaskState_TASK_STATE_FAILED
@@ -19,22 +22,27 @@ var (
 
 func versionOf(t *api.Task) string { return VersionID(t.ServiceId, t.Version) }
 
-// countByNode declares a count of some tasks by a group and their node.
+// countByNode declares a count of some tasks by a group, unless that is nil, and their node.
 func countByNode(counts func(*api.Task) bool, group func(*api.Task) string) *rows.Count {
 	return rows.NewCount(schema, taskTable, func(t *api.Task) string {
 		if t.NodeId == "" || !counts(t) {
 			return ""
 		}
+		if group == nil {
+			return t.NodeId
+		}
 		return group(t) + " " + t.NodeId
 	})
 }
 
-// LiveByNode returns the numbers of a service's tasks that haven't ended, by node id; for "", of all services. The
-// caller may change the map.
+// LiveOn returns the number of a node's tasks that haven't ended.
+func (v View) LiveOn(node string) int { return v.db.Count(liveTasksByNode, node) }
+
+// NodesByLoad returns the ids of all nodes, in ascending order of LiveOn and then of id.
+func (v View) NodesByLoad() iter.Seq[string] { return v.db.Ranked(nodesByLoad) }
+
+// LiveByNode returns the numbers of a service's tasks that haven't ended, by node id. The caller may change the map.
 func (v View) LiveByNode(service string) map[string]int {
-	if service == "" {
-		return v.db.Counts(liveTasksByNode, " ")
-	}
 	return v.db.Counts(liveTasksByService, service+" ")
 }
 
@@ -51,4 +59,4 @@ func Changing(t *api.Task) bool {
 }
 
 // ChangingByNode returns the numbers of such tasks, by node id.
-func (v View) ChangingByNode() map[string]int { return v.db.Counts(changingByNode, " ") }
+func (v View) ChangingByNode() map[string]int { return v.db.Counts(changingByNode, "") }
