@@ -154,7 +154,7 @@ var rMethods = []method{
 	op(&Func{
 		Name: "r.wait_healthy",
 		Doc: "Waits until slots are healthy with the new version.\n" +
-			".failed are the slots that failed.",
+			".failed are the slots that failed, and those of earlier waits that have since failed twice in 10 minutes.",
 		Params: []Param{
 			{Name: "slots", Kind: slotsOrGroupKind, Position: true, Doc: "Which slots, or the name of a surge."},
 			{Name: "min_healthy", Kind: durationKind, Default: `"0s"`, Doc: "How long each must stay healthy."},

@@ -161,6 +161,9 @@ func (s *step) healthy(op *api.Op) (wake time.Time) {
 		}
 	}
 	failed, waiting := s.examine(op, soon)
+	if len(waiting) == 0 { // only then, as it reads all slots
+		s.addCrashLoops(failed)
+	}
 	switch {
 	case len(waiting) == 0 && len(failed) == 0:
 		s.end(op, true)
@@ -271,7 +274,7 @@ func (s *step) failure(slot *api.Slot, since time.Time) string {
 				return "ended by itself: " + cmp.Or(t.Status.Message, "exited with code 0")
 			}
 		case api.TaskState_TASK_STATE_FAILED:
-			return "failed: " + cmp.Or(api.Failure(t), fmt.Sprintf("exited with code %d", t.Status.ExitCode))
+			return "failed: " + howFailed(t)
 		}
 	}
 	return ""

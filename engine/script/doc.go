@@ -33,7 +33,7 @@
 //	failed update: pause, continue, rollback, ratio, monitor:
 //	    failure_pauses failure_pauses_single_replica failure_continues failure_rolls_back
 //	    failure_rolls_back_late failure_ratio a_batch_fails_early rollout_times_out
-//	    pause_resume_abort stop_in_a_rollout
+//	    pause_resume_abort stop_in_a_rollout failure_after_monitor failure_after_monitor_tolerated
 //	a service is renamed: no connection is lost, and it keeps its volume:
 //	    renamed renamed_with_a_volume
 //	any release counts once its tasks have stayed ready for `monitor`:
