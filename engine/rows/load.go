@@ -1,31 +1,61 @@
 package rows
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"slices"
+	"sync"
 )
 
-// Loader fills a new DB. It is faster than a transaction, as it fills indexes and counts last, in the order of their
-// keys.
-type Loader struct {
-	schema *Schema
+// Load returns a DB with the rows that read adds, or the error of read, or one if an id is added twice. That is faster
+// than a transaction, most of all in the order of ids: rows are inserted while read continues, and indexes are filled
+// last, in the order of their keys.
+func (s *Schema) Load(read func(add func(*Table, any)) error) (*DB, error) {
+	l := &loader{s.Empty(), &owner{ascending: true}, map[*Index]map[string][]string{}, map[*Count]map[string]int{}}
+	batches := make(chan []tableRow, 16)
+	var failed, twice error
+	go func() {
+		defer close(batches)
+		var batch []tableRow
+		failed = read(func(t *Table, row any) {
+			if batch = append(batch, tableRow{t, row}); len(batch) == batchSize {
+				batches <- batch
+				batch = make([]tableRow, 0, batchSize)
+			}
+		})
+		batches <- batch
+	}()
+	for batch := range batches {
+		for _, r := range batch {
+			if twice == nil && !l.add(r.table, r.row) {
+				twice = fmt.Errorf("it has row %q twice", r.table.id(r.row))
+			}
+		}
+	}
+	if err := cmp.Or(twice, failed); err != nil {
+		return nil, err
+	}
+	l.index(s.rankings)
+	return l.db, nil
+}
+
+const batchSize = 1024
+
+type tableRow struct {
+	table *Table
+	row   any
+}
+
+type loader struct {
 	db     *DB
 	owner  *owner
 	ids    map[*Index]map[string][]string // by key
 	counts map[*Count]map[string]int
 }
 
-// Load returns a Loader without rows.
-func (s *Schema) Load() *Loader {
-	return &Loader{
-		schema: s, db: s.Empty(), owner: &owner{ascending: true},
-		ids: map[*Index]map[string][]string{}, counts: map[*Count]map[string]int{},
-	}
-}
-
-// Add adds a row; that is fastest in the order of ids. It returns false if the id was added before, after which the
-// Loader must be dropped.
-func (l *Loader) Add(t *Table, row any) bool {
+// add adds a row. It returns false if the id was added before.
+func (l *loader) add(t *Table, row any) bool {
 	id := t.id(row)
 	if l.db.trees[t.tree].set(l.owner, id, row) != nil {
 		return false
@@ -51,24 +81,29 @@ func inner[K comparable, V any](outer map[K]map[string]V, key K) map[string]V {
 	return outer[key]
 }
 
-// Done returns the DB. No rows may be added afterwards.
-func (l *Loader) Done() *DB {
+// index fills the indexes and counts, concurrently, and then the rankings.
+func (l *loader) index(rankings []*Ranking) {
+	var trees sync.WaitGroup
 	for x, ids := range l.ids {
-		for _, key := range slices.Sorted(maps.Keys(ids)) {
-			for _, id := range ids[key] {
-				l.db.trees[x.tree].set(l.owner, entry(key, id), true)
+		trees.Go(func() {
+			for _, key := range slices.Sorted(maps.Keys(ids)) {
+				for _, id := range ids[key] {
+					l.db.trees[x.tree].set(l.owner, entry(key, id), true)
+				}
 			}
-		}
+		})
 	}
 	for c, counts := range l.counts {
-		for _, key := range slices.Sorted(maps.Keys(counts)) {
-			l.db.trees[c.tree].set(l.owner, key, counts[key])
-		}
+		trees.Go(func() {
+			for _, key := range slices.Sorted(maps.Keys(counts)) {
+				l.db.trees[c.tree].set(l.owner, key, counts[key])
+			}
+		})
 	}
-	for _, r := range l.schema.rankings {
+	trees.Wait()
+	for _, r := range rankings {
 		for row := range l.db.Prefix(r.table, "") {
 			l.db.trees[r.tree].set(l.owner, r.entry(l.db, r.table.id(row)), true)
 		}
 	}
-	return l.db
 }

@@ -63,21 +63,32 @@ func (w twin) next(t *testing.T, r *rand.Rand) twin {
 	return twin{db, want}
 }
 
-// loaded returns the same rows from a Loader.
-func (w twin) loaded(inOrder bool) twin {
-	l, ids := schema.Load(), slices.Collect(maps.Keys(w.rows))
+func (w twin) load(ids ...string) (*DB, error) {
+	return schema.Load(func(add func(*Table, any)) error {
+		for _, id := range ids {
+			add(table, w.rows[id])
+		}
+		return nil
+	})
+}
+
+// loaded returns the same rows from Load.
+func (w twin) loaded(t *testing.T, inOrder bool) twin {
+	ids := slices.Collect(maps.Keys(w.rows))
 	if inOrder {
 		slices.Sort(ids)
 	}
-	for _, id := range ids {
-		l.Add(table, w.rows[id])
+	db, err := w.load(ids...)
+	if err != nil {
+		t.Fatal(err)
 	}
-	return twin{l.Done(), w.rows}
+	return twin{db, w.rows}
 }
 
 func TestLoadRefusesAnIDTwice(t *testing.T) {
-	if l := schema.Load(); !l.Add(table, &row{id: "a"}) || l.Add(table, &row{id: "a"}) {
-		t.Error("only the first row is to be added")
+	w := twin{rows: map[string]any{"a": &row{id: "a"}}}
+	if _, err := w.load(slices.Repeat([]string{"a"}, 100*batchSize)...); err == nil {
+		t.Error("no error")
 	}
 }
 
@@ -93,7 +104,7 @@ func TestAgainstAMap(t *testing.T) {
 		work.Wait()
 		all = append(all, forks[:]...)
 		if round%3 == 0 {
-			all = append(all, forks[0].loaded(round%2 == 0))
+			all = append(all, forks[0].loaded(t, round%2 == 0))
 		}
 	}
 	for i, w := range all {

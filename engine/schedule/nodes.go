@@ -6,7 +6,7 @@ import (
 	"orch/engine/api"
 )
 
-// nodeSet reads the nodes of a cluster when they are needed, so that placing a few tasks takes no longer in a large one.
+// nodeSet reads the nodes of a cluster when they are needed, so a few tasks take no longer in a large one.
 type nodeSet struct {
 	cluster Cluster
 	size    int                   // of the cluster
@@ -54,7 +54,8 @@ func (s *nodeSet) all() []*candidate {
 	return s.sorted
 }
 
-// readLeastBusy reads nodes until no unread one is less busy than the first of byLoad. It reports whether byLoad has any.
+// readLeastBusy reads nodes until no unread one is less busy than the first of byLoad. It reports whether that
+// exists.
 func (s *nodeSet) readLeastBusy() bool {
 	for len(s.byID) < s.size && (len(s.byLoad) == 0 || s.bound.less(s.byLoad[0].load())) {
 		if s.ranked = 4*s.ranked + 1; s.ranked >= s.size {

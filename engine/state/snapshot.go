@@ -76,29 +76,15 @@ func (s *State) Restore(from io.Reader) error {
 	if header.Format != snapshotFormat {
 		return fmt.Errorf("the snapshot has format %d; this engine reads %d", header.Format, snapshotFormat)
 	}
-	loader, shared, rec := schema.Load(), interner{}, &api.Record{}
-	for {
-		if err := in.message(&buf, rec); err != nil {
-			return fmt.Errorf("the snapshot is corrupt: %w", err)
-		}
-		if rec.Row == nil {
-			break
-		}
-		table, row := rowOf(rec)
-		if table.ID(row) == "" {
-			return errors.New("the snapshot is corrupt: a row has no id")
-		}
-		shared.row(row)
-		if !loader.Add(table, row) {
-			return fmt.Errorf("the snapshot is corrupt: it has row %q twice", table.ID(row))
-		}
+	db, err := schema.Load(in.records)
+	if err != nil {
+		return fmt.Errorf("the snapshot is corrupt: %w", err)
 	}
 	want := sum.Sum(nil)
 	got := make([]byte, 4)
 	if _, err := io.ReadFull(in.r, got); err != nil || string(got) != string(want) {
 		return errors.New("the snapshot is corrupt: its checksum doesn't match")
 	}
-	db := loader.Done()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.db, s.index = db, header.Index
@@ -127,6 +113,23 @@ func (s *summing) ReadByte() (byte, error) {
 		s.sum.Write(s.one[:])
 	}
 	return b, err
+}
+
+// records passes the rows of all records to add.
+func (s *summing) records(add func(*rows.Table, any)) error {
+	var buf bytes.Buffer
+	shared, rec := interner{}, &api.Record{}
+	for {
+		if err := s.message(&buf, rec); err != nil || rec.Row == nil {
+			return err
+		}
+		table, row := rowOf(rec)
+		if table.ID(row) == "" {
+			return errors.New("a row has no id")
+		}
+		shared.row(row)
+		add(table, row)
+	}
 }
 
 // message reads a length-delimited message. A corrupt length takes no more memory than there are
