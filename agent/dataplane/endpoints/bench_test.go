@@ -57,12 +57,7 @@ func BenchmarkChange(b *testing.B) {
 			}
 			p.Follow(all)
 			p.Local(local)
-			for turn := uint64(2); b.Loop(); turn++ {
-				e := all.Endpoints[1]
-				e.Draining = turn%2 == 0
-				p.Follow(&api.Endpoints{Epoch: turn, Endpoints: []*api.Endpoint{e}})
-				p.apply(b.Context())
-			}
+			toggle(b, p, all.Endpoints[1])
 		})
 	}
 }
@@ -97,8 +92,39 @@ func BenchmarkNames(b *testing.B) {
 		})
 	}
 	p.Follow(all)
+	toggle(b, p, all.Endpoints[1])
+}
+
+// BenchmarkLargeCluster applies the change of one task on a node with 20 tasks, each on a network of 100.
+func BenchmarkLargeCluster(b *testing.B) {
+	for _, nodes := range []int{100, 5000} {
+		b.Run(fmt.Sprint("nodes=", nodes), func(b *testing.B) {
+			p := &Controller{Node: "0", Proxy: nowhere{}, Overlay: nowhere{}, Virtual: nowhere{}, Firewall: nowhere{}}
+			all := &api.Endpoints{Full: true, Epoch: 1, NodesChanged: true}
+			for i := range nodes {
+				all.Nodes = append(all.Nodes, &api.EndpointNode{Id: fmt.Sprint(i), Address: "192.0.2.1", Relay: "a:1"})
+			}
+			for i := range 2000 {
+				network, service := fmt.Sprint("s/n", i/100), fmt.Sprint("s/s", i/10)
+				at := func(host int) string { return fmt.Sprintf("10.1.%d.%d", i/100, host) }
+				all.Networks = append(all.Networks, &api.EndpointNetwork{Id: network, Subnet: at(0) + "/24"})
+				all.Services = append(all.Services, &api.EndpointService{
+					Id: service, Addresses: map[string]string{network: at(110 + i%100)},
+				})
+				all.Endpoints = append(all.Endpoints, &api.Endpoint{
+					TaskId: fmt.Sprint(i), ServiceId: service, Slot: fmt.Sprint(i), NodeId: fmt.Sprint(i % 100),
+					Addresses: map[string]string{network: at(2 + i%100)},
+				})
+			}
+			p.Follow(all)
+			toggle(b, p, all.Endpoints[1])
+		})
+	}
+}
+
+// toggle takes an endpoint out of rotation and back, again and again.
+func toggle(b *testing.B, p *Controller, e *api.Endpoint) {
 	for turn := uint64(2); b.Loop(); turn++ {
-		e := all.Endpoints[1]
 		e.Draining = turn%2 == 0
 		p.Follow(&api.Endpoints{Epoch: turn, Endpoints: []*api.Endpoint{e}})
 		p.apply(b.Context())

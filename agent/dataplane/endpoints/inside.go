@@ -170,12 +170,10 @@ func (t *table) inside(node string, local map[string]Local, ports *insides) []*a
 // here returns the networks of the tasks on a node, in order.
 func (t *table) here(node string) []string {
 	all := map[string]bool{}
-	for _, e := range t.endpoints {
-		if e.NodeId == node {
-			for n := range e.Addresses {
-				if t.networks[n] != nil {
-					all[n] = true
-				}
+	for _, e := range t.byNode[node] {
+		for n := range e.Addresses {
+			if t.networks[n] != nil {
+				all[n] = true
 			}
 		}
 	}

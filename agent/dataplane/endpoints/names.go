@@ -14,28 +14,25 @@ import (
 func (t *table) names(node string, local map[string]Local, settled map[string]bool) *api.Names {
 	all := &api.Names{}
 	wanted := map[string]bool{}
-	for _, id := range slices.Sorted(maps.Keys(t.endpoints)) {
-		e := t.endpoints[id]
-		if e.NodeId != node {
-			continue
-		}
+	for _, e := range t.byNode[node] {
 		networks := slices.Sorted(maps.Keys(e.Addresses))
 		stack, _, _ := strings.Cut(e.ServiceId, "/")
 		for _, n := range networks {
 			wanted[n] = t.networks[n] != nil
 			all.Clients = append(all.Clients, &api.NameClient{
-				Address: e.Addresses[n], Networks: networks, Held: !settled[id], Stack: stack, Resolvers: e.Resolvers,
+				Address: e.Addresses[n], Networks: networks, Held: !settled[e.TaskId],
+				Stack: stack, Resolvers: e.Resolvers,
 			})
 		}
 	}
-	tasks := t.byService()
+	services := slices.Sorted(maps.Keys(t.services))
 	for _, id := range slices.Sorted(maps.Keys(wanted)) {
 		if !wanted[id] {
 			continue
 		}
 		n := t.networks[id]
 		z := &api.Zone{Network: id, Gateway: api.Gateway(n.Subnet), Subnet: n.Subnet, Internal: n.Internal}
-		for _, sid := range slices.Sorted(maps.Keys(t.services)) {
+		for _, sid := range services {
 			s := t.services[sid]
 			if s.Addresses[id] == "" {
 				continue
@@ -44,7 +41,7 @@ func (t *table) names(node string, local map[string]Local, settled map[string]bo
 			named := &api.NamedService{
 				Name: name, Stack: stack, Virtual: s.Addresses[id], Ports: s.Ports, Aliases: s.Aliases,
 			}
-			for _, e := range tasks[sid] {
+			for _, e := range t.byService[sid] {
 				if a := e.Addresses[id]; a != "" {
 					task := &api.NamedTask{Slot: e.Slot, Address: a, Ready: t.ready(e, node, local)}
 					named.Tasks = append(named.Tasks, task)

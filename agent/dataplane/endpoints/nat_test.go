@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 )
 
@@ -51,7 +53,10 @@ func TestBehindNAT(t *testing.T) {
 	check("c", "A=a:4749 B=b:4749", "a=a:4748 b=b:4748 c=c:4748 d=d:4748 e=")
 	check("e", "A=a:4749 B=b:4749", "a=a:4748 b=b:4748 c= d= e=e:4748")
 	// Without the mesh, e can't be reached from outside, but still reaches a and b.
-	tab.nodes["e"].MeshKey = ""
+	tab.paths("a") // what it computes must not outlast the change
+	e := proto.CloneOf(tab.nodes["e"])
+	e.MeshKey = ""
+	tab.follow(&api.Endpoints{Nodes: []*api.EndpointNode{e}})
 	check("a", "C= D=", "a=a:4748 b=b:4748 c=mesh-c:4748 d=mesh-d:4748 e=")
 	check("e", "A=a:4749 B=b:4749", "a=a:4748 b=b:4748 c= d= e=e:4748")
 }

@@ -23,7 +23,11 @@ func (t *table) overlay(node string) *api.Overlay {
 	for _, n := range o.Networks {
 		byID[n.Id] = n
 	}
-	here, shared := map[string]bool{}, map[string]bool{} // networks with tasks here, nodes with tasks on one of those
+	here := map[string]bool{}   // networks with tasks here
+	meshed := map[string]bool{} // nodes across a NAT, or with tasks on an encrypted one of those
+	for _, id := range t.peersOf(node).acrossNAT {
+		meshed[id] = true
+	}
 	for _, n := range t.here(node) {
 		here[n] = true
 	}
@@ -40,7 +44,9 @@ func (t *table) overlay(node string) *api.Overlay {
 			host := there.Address
 			if n.Encrypted {
 				host = there.MeshAddress
-				shared[e.NodeId] = shared[e.NodeId] || here[id]
+				if here[id] {
+					meshed[e.NodeId] = true
+				}
 			}
 			if host != "" {
 				n.Neighbours = append(n.Neighbours, &api.Neighbour{Address: address, Host: host})
@@ -50,9 +56,9 @@ func (t *table) overlay(node string) *api.Overlay {
 	for _, n := range o.Networks {
 		slices.SortFunc(n.Neighbours, func(a, b *api.Neighbour) int { return compareAddresses(a.Address, b.Address) })
 	}
-	for _, id := range slices.Sorted(maps.Keys(t.nodes)) {
+	for _, id := range slices.Sorted(maps.Keys(meshed)) {
 		n := t.nodes[id]
-		if id == node || !nat.Meshed(n) || !shared[id] && !nat.Between(self, n) {
+		if !nat.Meshed(n) {
 			continue
 		}
 		if endpoint, ok := t.nodes.Endpoint(self, n); ok {

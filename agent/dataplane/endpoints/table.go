@@ -29,6 +29,9 @@ type table struct {
 	nodes     nat.Nodes
 	networks  map[string]*api.EndpointNetwork
 
+	byService, byNode index
+	peers             *peers // see peersOf; nil: the nodes have changed
+
 	routing      *api.EndpointRouting // nil: this node serves no routes
 	certificates map[string]*api.NameCertificate
 	// secrets are the certificates in secrets, by service. They are parsed once, as each change needs all of them.
@@ -39,6 +42,7 @@ type table struct {
 func (t *table) follow(m *api.Endpoints) {
 	if m.Full || t.services == nil {
 		t.services, t.endpoints = map[string]*api.EndpointService{}, map[string]*api.Endpoint{}
+		t.byService, t.byNode = index{}, index{}
 		t.networks = map[string]*api.EndpointNetwork{}
 		t.routing, t.certificates = nil, map[string]*api.NameCertificate{}
 		t.secrets = map[string][]*api.NameCertificate{}
@@ -67,10 +71,10 @@ func (t *table) follow(m *api.Endpoints) {
 		delete(t.secrets, id)
 	}
 	for _, e := range m.Endpoints {
-		t.endpoints[e.TaskId] = e
+		t.putEndpoint(e)
 	}
 	for _, id := range m.RemovedEndpoints {
-		delete(t.endpoints, id)
+		t.removeEndpoint(id)
 	}
 	if m.NodesChanged || len(m.Nodes) > 0 {
 		all := nat.Nodes{} // others may hold the old ones
@@ -80,7 +84,7 @@ func (t *table) follow(m *api.Endpoints) {
 		for _, n := range m.Nodes {
 			all[n.Id] = n
 		}
-		t.nodes = all
+		t.nodes, t.peers = all, nil
 	}
 }
 
@@ -131,23 +135,14 @@ func (t *table) routes(node string, local map[string]Local) []*api.Route {
 	return merged
 }
 
-// byService returns the endpoints of each service, sorted by task id.
-func (t *table) byService() map[string][]*api.Endpoint {
-	all := map[string][]*api.Endpoint{}
-	for _, id := range slices.Sorted(maps.Keys(t.endpoints)) {
-		e := t.endpoints[id]
-		all[e.ServiceId] = append(all[e.ServiceId], e)
-	}
-	return all
-}
-
-// reached returns those of byService that a node can reach: its own, and those of nodes whose relay it reaches.
+// reached returns the endpoints that a node can reach, by service: its own, and those of nodes whose relay it reaches.
 func (t *table) reached(node string) map[string][]*api.Endpoint {
-	relays, all := t.nodes.Relays(node), t.byService()
+	relays, all := t.peersOf(node).relays, maps.Clone(t.byService)
+	unreachable := func(e *api.Endpoint) bool { return e.NodeId != node && relays[e.NodeId] == "" }
 	for service, endpoints := range all {
-		all[service] = slices.DeleteFunc(endpoints, func(e *api.Endpoint) bool {
-			return e.NodeId != node && relays[e.NodeId] == ""
-		})
+		if slices.ContainsFunc(endpoints, unreachable) {
+			all[service] = slices.DeleteFunc(slices.Clone(endpoints), unreachable)
+		}
 	}
 	return all
 }
@@ -201,7 +196,8 @@ func (t *table) address(e *api.Endpoint, port uint32, local map[string]Local) st
 // published returns everything that the proxy of a node needs: the routes from there to
 // tasks, and the tasks there that other nodes may connect to.
 func (t *table) published(node string, local map[string]Local) *api.Published {
-	all := &api.Published{Routes: t.routes(node, local), Forwarded: t.nodes.Forwarded(t.nodes[node])}
+	peers := t.peersOf(node)
+	all := &api.Published{Routes: t.routes(node, local), Nodes: peers.sorted, Forwarded: peers.forwarded}
 	all.TrustedProxies, all.TicketKeys = t.routing.GetTrustedProxies(), t.routing.GetTicketKeys()
 	certificates := maps.Clone(t.certificates)
 	for _, of := range t.secrets {
@@ -214,18 +210,11 @@ func (t *table) published(node string, local map[string]Local) *api.Published {
 	for _, name := range slices.Sorted(maps.Keys(certificates)) {
 		all.Certificates = append(all.Certificates, certificates[name])
 	}
-	relays := t.nodes.Relays(node)
-	for _, id := range slices.Sorted(maps.Keys(relays)) {
-		all.Nodes = append(all.Nodes, &api.RelayNode{Id: id, Relay: relays[id]})
-	}
-	for _, id := range slices.Sorted(maps.Keys(t.endpoints)) {
-		e := t.endpoints[id]
-		if e.NodeId != node {
-			continue
-		}
+	for _, e := range t.byNode[node] {
 		for _, p := range t.services[e.ServiceId].GetPorts() {
 			if address := t.address(e, p.Target, local); address != "" {
-				all.Reachable = append(all.Reachable, &api.RelayTask{TaskId: id, Port: p.Target, Address: address})
+				task := &api.RelayTask{TaskId: e.TaskId, Port: p.Target, Address: address}
+				all.Reachable = append(all.Reachable, task)
 			}
 		}
 	}
