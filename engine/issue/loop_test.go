@@ -463,6 +463,27 @@ func TestRefused(t *testing.T) {
 	})
 }
 
+// hanging is a CA that never answers an order.
+type hanging struct{ CAs }
+
+func (hanging) Order(ctx context.Context, _ Account, _ string, _ []string) (*api.CertificateOrder, error) {
+	<-ctx.Done()
+	return nil, &certs.Problem{Reason: "no answer"}
+}
+
+// The failure is committed, so that operators see it and the next CA is asked.
+func TestCAHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &memory{state: state.New()}
+		m.declare(t, acmeRoutes("a.test")...)
+		go leader(m, hanging{newAuthority(t)}, seal.NewKey()).Run(t.Context())
+		<-time.After(stepWithin + time.Second)
+		if f := m.View().Certificate("a.test").GetFailures(); len(f) != 1 {
+			t.Fatalf("failures: %v", f)
+		}
+	})
+}
+
 // The CA is asked to validate once all nodes answer its challenge.
 func TestWaitsForNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

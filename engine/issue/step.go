@@ -48,9 +48,23 @@ const (
 
 // take takes a step and commits its outcome. It returns a pause before the step may be repeated.
 func (l *Loop) take(ctx context.Context, step certs.Step) (pause time.Duration) {
+	pause, err := l.attempt(ctx, step)
+	var p *certs.Problem
+	if errors.As(err, &p) {
+		err = l.failed(ctx, step, p)
+	}
+	if err != nil && ctx.Err() == nil && !stale(err) {
+		l.Logger.Warn("cannot take a step towards a certificate; retrying", "host", step.Name, "ca", step.Issuer,
+			"error", err)
+		return troubled
+	}
+	return pause
+}
+
+// attempt takes a step within stepWithin.
+func (l *Loop) attempt(ctx context.Context, step certs.Step) (pause time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepWithin)
 	defer cancel()
-	var err error
 	switch step.Kind {
 	case certs.Create:
 		err = l.create(ctx, step.Issuer)
@@ -71,16 +85,7 @@ func (l *Loop) take(ctx context.Context, step certs.Step) (pause time.Duration) 
 	case certs.Rotate:
 		err = l.rotate(ctx)
 	}
-	var p *certs.Problem
-	if errors.As(err, &p) {
-		err = l.failed(ctx, step, p)
-	}
-	if err != nil && ctx.Err() == nil && !stale(err) {
-		l.Logger.Warn("cannot take a step towards a certificate; retrying", "host", step.Name, "ca", step.Issuer,
-			"error", err)
-		return troubled
-	}
-	return pause
+	return pause, err
 }
 
 // create commits the key of the account at a CA before it is registered, so that no account is lost; or the cluster's
@@ -205,7 +210,7 @@ func (l *Loop) issued(ctx context.Context, name, issuer string, chain [][]byte, 
 
 // failed commits why a step failed, and so when there is another attempt.
 func (l *Loop) failed(ctx context.Context, step certs.Step, p *certs.Problem) error {
-	if errors.Is(ctx.Err(), context.Canceled) {
+	if ctx.Err() != nil {
 		return ctx.Err() // this engine no longer leads; the CA has refused nothing
 	}
 	l.Logger.Warn("a CA refused a step towards a certificate", "host", step.Name, "ca", step.Issuer, "reason", p.Reason)
