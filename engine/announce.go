@@ -15,6 +15,7 @@ import (
 	"orch/engine/enroll"
 	"orch/engine/fitness"
 	"orch/engine/state"
+	"orch/engine/wake"
 )
 
 // announcement returns this engine's announcement.
@@ -69,7 +70,7 @@ func (e *Engine) announce(ctx context.Context) {
 			e.cfg.Membership(m)
 		}
 		logged = ""
-		again.Reset(announceEvery)
+		again.Reset(wake.Aligned(announceEvery))
 	}
 }
 

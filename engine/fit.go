@@ -8,6 +8,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/fitness"
 	"orch/engine/rollout"
+	"orch/engine/wake"
 )
 
 const (
@@ -20,8 +21,6 @@ const (
 // watchFitness checks periodically, and after failures, whether this engine can do its work. If it
 // can't, it hands leadership to one that can.
 func (e *Engine) watchFitness(ctx context.Context) {
-	look := time.NewTicker(fitEvery)
-	defer look.Stop()
 	for {
 		now := time.Now()
 		e.fitness.Add(now, errors.Join(fitness.Host(e.cfg.Folder.Dir), e.store.Trouble()))
@@ -34,7 +33,7 @@ func (e *Engine) watchFitness(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-look.C:
+		case <-time.After(wake.Aligned(fitEvery)):
 		case <-e.failed.C():
 		}
 	}

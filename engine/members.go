@@ -14,6 +14,7 @@ import (
 	"orch/engine/ca"
 	"orch/engine/quorum"
 	"orch/engine/state"
+	"orch/engine/wake"
 )
 
 // servers returns raft's servers as package quorum needs them.
@@ -85,19 +86,24 @@ func (e *Engine) whyNoLeader() string {
 	return quorum.Reach(e.servers(), e.announcements.forQuorum(), time.Now())
 }
 
-// membersEvery is the interval at which the leader compares raft's servers with the wanted engines.
-const membersEvery = 250 * time.Millisecond
+// membersEvery is the interval at which the leader compares raft's servers with the wanted engines. Once the
+// log hasn't grown for idleAfter, it is announceEvery.
+const membersEvery, idleAfter = 250 * time.Millisecond, 10 * time.Second
 
 // members adjusts raft's servers to the wanted engines, one step at a time, and advances a rotation
 // of the CA and the cluster's command set.
 func (e *Engine) members(ctx context.Context) error {
-	tick := time.NewTicker(membersEvery)
-	defer tick.Stop()
+	applied, grown := e.store.Applied(), time.Now()
 	for {
-		select {
-		case <-ctx.Done():
+		if now := e.store.Applied(); now != applied {
+			applied, grown = now, time.Now()
+		}
+		pause := membersEvery
+		if time.Since(grown) > idleAfter {
+			pause = wake.Aligned(announceEvery)
+		}
+		if !wake.Sleep(ctx, pause) {
 			return ctx.Err()
-		case <-tick.C:
 		}
 		e.noteAnnouncement(e.announcement())
 		if !e.serving.Load() {

@@ -29,8 +29,9 @@ func (e *Engine) handlers() {
 	mux := http.NewServeMux()
 	exporter := e.exporter()
 	tunnels := &tunnel.Exchange{Engine: e.id, Open: e.openTunnel}
-	mux.Handle(apiconnect.NewNodeServiceHandler(e.enroll))
-	mux.Handle(apiconnect.NewTunnelServiceHandler(nodeEnds{tunnels}))
+	onlyLarge := connect.WithCompressMinBytes(packed.Least)
+	mux.Handle(apiconnect.NewNodeServiceHandler(e.enroll, apiconnect.Uncompressed()))
+	mux.Handle(apiconnect.NewTunnelServiceHandler(nodeEnds{tunnels}, onlyLarge))
 	// Operators wait for large answers: compression has to be fast.
 	compression := connect.WithCompression("gzip",
 		func() connect.Decompressor { return &gzip.Reader{} },
@@ -45,13 +46,12 @@ func (e *Engine) handlers() {
 		Enroll: e.enroll, Engines: e, NodeID: e.id, Tunnels: tunnels, Metrics: exporter.Text,
 		Notify: e.notifier().Send,
 		Logger: e.cfg.Logger,
-	}, compression, connect.WithCompressMinBytes(packed.Least)))
+	}, compression, onlyLarge))
 	anywhere := &leaderproxy.Forwarder{
 		Local: mux, View: e.store.View, Leads: e.serving.Load, Leader: e.otherLeader, Why: e.whyNoLeader,
 		Transport: e.peers, Logger: e.cfg.Logger,
 	}
-	path, agents := apiconnect.NewAgentServiceHandler(
-		e.dispatcher, connect.WithCompressMinBytes(packed.Least)) // for agents that can't unpack
+	path, agents := apiconnect.NewAgentServiceHandler(e.dispatcher, onlyLarge) // for agents that can't unpack
 	all := http.NewServeMux()
 	all.Handle(path, e.onlyLeader(agents))
 	// Every engine has the keys, so this also works while none leads.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"orch/agent/dataplane/nat"
+	"orch/engine/wake"
 )
 
 // lookWithin is how long looking up this host's own name may take.
@@ -60,15 +61,8 @@ const (
 // WireGuard alone notices only after up to two minutes that the peer, or a relay
 // between, has restarted.
 func (p *Plane) keepPaths(ctx context.Context) {
-	tick := time.NewTicker(askPeersEvery)
-	defer tick.Stop()
 	silent := map[string]int{} // unanswered pings in a row, by key
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for wake.Sleep(ctx, wake.Aligned(askPeersEvery)) {
 		keys := p.unanswering(ctx)
 		for key := range silent {
 			if !slices.Contains(keys, key) {

@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/rollout"
 	"orch/engine/state"
+	"orch/engine/wake"
 )
 
 // Store is the part of the replicated state that the loop needs.
@@ -77,7 +78,7 @@ func (l *Loop) Run(ctx context.Context) error {
 				}
 			})
 		}
-		next, stop := context.WithTimeout(ctx, lookEvery)
+		next, stop := context.WithTimeout(ctx, wake.Aligned(lookEvery))
 		for next.Err() == nil {
 			select {
 			case a := <-answers:

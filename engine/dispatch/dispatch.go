@@ -59,7 +59,8 @@ type Dispatcher struct {
 	heard  []silence       // all nodes; nil: they haven't changed
 	due    wake.Signal
 
-	news wake.Signal // the result of Followed may have changed
+	news         wake.Signal // the result of Followed may have changed
+	nodesChanged wake.Signal // rows of nodes have changed
 }
 
 // Run serves sessions until ctx ends. Only the leader may run it.

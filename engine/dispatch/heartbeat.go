@@ -50,6 +50,34 @@ type contact struct {
 	connected bool
 }
 
+// suspectAfter returns the silence after which the node's endpoints are used last: one heartbeat is missing then.
+func (c contact) suspectAfter() time.Duration { return c.every + c.every/2 }
+
+// nextCheck returns how long nothing can change for any node unless its row does: from a tenth of
+// heartbeat to all of it.
+func nextCheck(nodes []*api.Node, contacts []contact, heartbeat time.Duration, now time.Time) time.Duration {
+	pause := heartbeat
+	for i, c := range contacts {
+		if up := nodes[i].Status == api.NodeUp; up != c.connected {
+			pause = 0
+		} else if up {
+			pause = min(pause, c.last.Add(c.suspectAfter()).Sub(now))
+		}
+	}
+	return max(pause, heartbeat/10)
+}
+
+// awaitCheck waits for pause, or only a tenth of a heartbeat if nodes change. It returns false if ctx has ended.
+func (d *Dispatcher) awaitCheck(ctx context.Context, pause time.Duration) bool {
+	earliest := time.Now().Add(d.heartbeat() / 10)
+	select {
+	case <-ctx.Done():
+	case <-time.After(pause):
+	case <-d.nodesChanged.C():
+	}
+	return wake.Sleep(ctx, time.Until(earliest))
+}
+
 // contacts returns those of nodes, and how many of them are up without a session.
 func (d *Dispatcher) contacts(nodes []*api.Node, now time.Time) (all []contact, missing int) {
 	all, usual := make([]contact, len(nodes)), d.heartbeat()
@@ -74,19 +102,20 @@ func (d *Dispatcher) contacts(nodes []*api.Node, now time.Time) (all []contact, 
 func (d *Dispatcher) supervise(ctx context.Context) {
 	g := grace{missing: math.MaxInt}
 	var before []silence
-	for slept := time.Now(); wake.Sleep(ctx, d.heartbeat()/10); slept = time.Now() {
+	var pause time.Duration
+	for slept := time.Now(); d.awaitCheck(ctx, pause); slept = time.Now() {
 		now, nodes := time.Now(), d.Store.View().Nodes()
 		contacts, missing := d.contacts(nodes, now)
 		// It doesn't listen while it replays its log, or while its process is stalled.
-		g = g.next(now, (d.Serves == nil || d.Serves()) && now.Sub(slept) < d.heartbeat(), missing)
+		g = g.next(now, (d.Serves == nil || d.Serves()) && now.Sub(slept) < pause+d.heartbeat()*9/10, missing)
+		pause = nextCheck(nodes, contacts, d.heartbeat(), now)
 		all := make([]silence, len(nodes))
 		var marks errgroup.Group
 		marks.SetLimit(markAtOnce)
 		for i, n := range nodes {
 			c := contacts[i]
 			silent, limit := min(now.Sub(c.last), now.Sub(g.from)), downAfter*c.every
-			// With one heartbeat missing, its endpoints are used last.
-			all[i] = silence{n, n.Status != api.NodeUp || silent >= c.every+c.every/2}
+			all[i] = silence{n, n.Status != api.NodeUp || silent >= c.suspectAfter()}
 			switch {
 			case n.Status == api.NodeUp && silent >= limit:
 				marks.Go(func() error { return d.mark(ctx, n, api.NodeDown, "no heartbeat for "+limit.String()) })

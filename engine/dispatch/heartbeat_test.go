@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"orch/engine/api"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -20,5 +22,27 @@ func TestGraceOfANewLeader(t *testing.T) {
 		"a small cluster connects": {true, 3, 1, false},
 	} {
 		require.Equal(t, c.extended, grace{missing: c.before}.next(now, c.listened, c.after).from.Equal(now), name)
+	}
+}
+
+func TestNextCheck(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		status       string
+		connected    bool
+		silent, want time.Duration
+	}{
+		"just heard":        {api.NodeUp, true, 0, 1000 * ms},
+		"soon suspect":      {api.NodeUp, true, 1200 * ms, 300 * ms},
+		"suspect":           {api.NodeUp, true, 2000 * ms, 100 * ms},
+		"without a session": {api.NodeUp, false, 0, 100 * ms},
+		"down":              {api.NodeDown, false, time.Hour, 1000 * ms},
+		"back":              {api.NodeDown, true, 0, 100 * ms},
+	} {
+		now := time.Now()
+		heard := []contact{{last: now.Add(-c.silent), every: time.Second, connected: c.connected}}
+		if got := nextCheck([]*api.Node{{Status: c.status}}, heard, time.Second, now); got != c.want {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
 	}
 }

@@ -52,6 +52,7 @@ func (d *Dispatcher) round(f *feed, changes []state.Change, missed bool) int {
 		}
 	}
 	for node := range c.nodes {
+		d.nodesChanged.Set()
 		d.progress.behind[node] = true
 		switch s := d.sessions[node]; {
 		case d.Store.View().Node(node) == nil:

@@ -41,15 +41,15 @@ func IsHostError(err error) bool {
 // system.
 func files() (err error) {
 	for range spareFiles {
-		f, openErr := os.Open(os.DevNull)
+		fd, openErr := unix.Open(os.DevNull, unix.O_CLOEXEC, 0) // os.Open makes five more system calls
 		if errors.Is(openErr, unix.EMFILE) || errors.Is(openErr, unix.ENFILE) {
 			return fmt.Errorf("it has no file descriptors left (%w): raise LimitNOFILE of its unit, or `ulimit -n`",
 				openErr)
 		}
 		if openErr != nil {
-			return openErr
+			return fmt.Errorf("it cannot open %s: %w", os.DevNull, openErr)
 		}
-		defer f.Close()
+		defer unix.Close(fd)
 	}
 	return nil
 }

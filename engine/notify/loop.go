@@ -80,7 +80,7 @@ func (l *Loop) Run(ctx context.Context) error {
 				delete(served, id)
 			}
 		}
-		if !wake.Sleep(ctx, pollEvery) {
+		if !wake.Sleep(ctx, wake.Aligned(pollEvery)) {
 			return ctx.Err()
 		}
 	}

@@ -21,6 +21,7 @@ const Least = 1024
 var (
 	encoder = sync.OnceValue(func() *zstd.Encoder {
 		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), // fails only on wrong options
+			zstd.WithWindowSize(256<<10),
 			zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), 4))) // each keeps its buffers
 		return e
 	})

@@ -56,3 +56,9 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 	return ctx.Err() == nil
 }
+
+// Aligned returns the time until the wall clock's next multiple of every: more than 0, and at most every. Loops
+// that pause for that long share their wake-ups, which cost an idle process more than its work.
+func Aligned(every time.Duration) time.Duration {
+	return every - time.Duration(time.Now().UnixNano())%every
+}

@@ -186,7 +186,10 @@ func (s *Server) answerOn(ctx context.Context, address, gateway string, up func(
 		}
 		_ = w.WriteMsg(a)
 	})
-	servers := []*dns.Server{{PacketConn: packets, Handler: handler}, {Listener: streams, Handler: handler}}
+	servers := []*dns.Server{
+		{PacketConn: packets, Handler: handler, ReadTimeout: time.Hour}, // by default it wakes up every 2 s
+		{Listener: streams, Handler: handler},
+	}
 	failed := make(chan error, len(servers))
 	for _, server := range servers {
 		go func() { failed <- server.ActivateAndServe() }()

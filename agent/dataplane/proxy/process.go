@@ -145,7 +145,7 @@ func serve(ctx context.Context, wallet Wallet, dir string, number, before int, u
 	parts.Go(func() { p.give(ctx, giving) })
 	parts.Go(func() { p.look(ctx, files[0]) })
 	mux := http.NewServeMux()
-	mux.Handle(apiconnect.NewCarrierServiceHandler(service{p}))
+	mux.Handle(apiconnect.NewCarrierServiceHandler(service{p}, apiconnect.Uncompressed()))
 	server := &http.Server{
 		Handler: mux, ReadHeaderTimeout: 10 * time.Second,
 		ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelDebug),

@@ -91,7 +91,7 @@ func Open(cfg Config) (*Daemon, error) {
 		return nil, err
 	}
 	mux := http.NewServeMux()
-	mux.Handle(apiconnect.NewHostServiceHandler(host{d}))
+	mux.Handle(apiconnect.NewHostServiceHandler(host{d}, apiconnect.Uncompressed()))
 	mux.HandleFunc("/", d.serveCluster)
 	d.server = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, Protocols: new(http.Protocols)}
 	d.server.Protocols.SetHTTP1(true) // curl
