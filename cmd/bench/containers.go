@@ -3,15 +3,19 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"orch/engine/wake"
 )
 
 const (
@@ -113,36 +117,32 @@ func (b *bench) start(ctx context.Context) error {
 	defer func() { _, _ = docker(context.WithoutCancel(ctx), "network", "rm", benchNetwork) }()
 	var bare, alike, warm, cold []time.Duration
 	for i := range b.rounds {
-		d, err := b.bare(ctx, twelve, bridge)
+		stack, own := fmt.Sprintf("start-%d", i), filepath.Join(b.dir, fmt.Sprintf("cold-%d", i))
+		path, err := b.playbook(stack, "1")
 		if err != nil {
 			return err
 		}
-		bare = append(bare, d)
-		if d, err = b.bare(ctx, twelve, benchNetwork); err != nil {
-			return err
+		run := func(home string, args []string, undo ...string) (time.Duration, error) {
+			d, err := timed(func() error { _, err := b.orchRun(ctx, home, args...); return err })
+			_, undoErr := b.orchRun(context.WithoutCancel(ctx), home, undo...)
+			return d, cmp.Or(err, undoErr)
 		}
-		alike = append(alike, d)
-		path, err := b.playbook(fmt.Sprintf("start-%d", i), "1")
-		if err != nil {
-			return err
+		all := []struct {
+			times   *[]time.Duration
+			measure func() (time.Duration, error)
+		}{
+			{&bare, func() (time.Duration, error) { return b.bare(ctx, twelve, bridge) }},
+			{&alike, func() (time.Duration, error) { return b.bare(ctx, twelve, benchNetwork) }},
+			{&warm, func() (time.Duration, error) { return run(home, []string{"run", path}, "stack", "rm", stack) }},
+			{&cold, func() (time.Duration, error) { return run(own, []string{"run", "-d", path}, "down") }},
 		}
-		d, err = timed(func() error { _, err := b.orchRun(ctx, home, "run", path); return err })
-		if err != nil {
-			return err
+		for _, next := range rand.Perm(len(all)) { // each leaves work to the kernel that slows the next one down
+			d, err := all[next].measure()
+			if err != nil {
+				return err
+			}
+			*all[next].times = append(*all[next].times, d)
 		}
-		warm = append(warm, d)
-		if _, err := b.orchRun(ctx, home, "stack", "rm", fmt.Sprintf("start-%d", i)); err != nil {
-			return err
-		}
-		own := filepath.Join(b.dir, fmt.Sprintf("cold-%d", i))
-		d, err = timed(func() error { _, err := b.orchRun(ctx, own, "run", "-d", path); return err })
-		if _, downErr := b.orchRun(context.WithoutCancel(ctx), own, "down"); err == nil {
-			err = downErr
-		}
-		if err != nil {
-			return err
-		}
-		cold = append(cold, d)
 	}
 	const peer = "12 parallel docker run -d"
 	b.rows = append(b.rows, row{
@@ -151,7 +151,7 @@ func (b *bench) start(ctx context.Context) error {
 		note: "orch's are on a network of their own and passed a health check",
 	}, row{
 		what: "the same",
-		got:  median(warm), peer: median(alike), than: "the same on a network of their own",
+		got:  median(warm), peer: median(alike), than: "the same on a network of their own", goal: "1.1",
 		note: "which exists already, without health checks",
 	}, row{
 		what: "the same, cluster created by the same command",
@@ -163,8 +163,9 @@ func (b *bench) start(ctx context.Context) error {
 type task struct {
 	ID     string `json:"id"`
 	Status struct {
-		Ready     bool   `json:"ready"`
-		RuntimeID string `json:"runtime_id"`
+		Ready      bool      `json:"ready"`
+		ReadySince time.Time `json:"ready_since"`
+		RuntimeID  string    `json:"runtime_id"`
 	} `json:"status"`
 }
 
@@ -210,17 +211,17 @@ func (b *bench) heal(ctx context.Context) error {
 				victim = t.Status.RuntimeID
 			}
 		}
-		d, err := timed(func() error {
-			if _, err := docker(ctx, "kill", victim); err != nil {
-				return err
-			}
-			return b.healed(ctx, home, fmt.Sprintf("heal/web.%d#2", i+1))
-		})
+		killed := time.Now()
+		if _, err := docker(ctx, "kill", victim); err != nil {
+			return err
+		}
+		ready, err := b.healed(ctx, home, fmt.Sprintf("heal/web.%d#2", i+1))
 		if err != nil {
 			return err
 		}
-		heal = append(heal, d)
-		if d, err = b.bare(ctx, 1, bridge); err != nil {
+		heal = append(heal, ready.Sub(killed))
+		d, err := b.bare(ctx, 1, bridge)
+		if err != nil {
 			return err
 		}
 		bare = append(bare, d)
@@ -233,20 +234,20 @@ func (b *bench) heal(ctx context.Context) error {
 	return nil
 }
 
-// healed waits until a task is ready.
-func (b *bench) healed(ctx context.Context, home, id string) error {
-	for ctx.Err() == nil {
+// healed returns when a task became ready. It asks rarely, so as not to slow it down.
+func (b *bench) healed(ctx context.Context, home, id string) (time.Time, error) {
+	for wake.Sleep(ctx, time.Second) {
 		all, err := b.tasks(ctx, home, "heal")
 		if err != nil {
-			return err
+			return time.Time{}, err
 		}
 		for _, t := range all {
 			if t.ID == id && t.Status.Ready {
-				return nil
+				return t.Status.ReadySince, nil
 			}
 		}
 	}
-	return ctx.Err()
+	return time.Time{}, ctx.Err()
 }
 
 // update compares a rolling update of twelve by two with the same by hand:

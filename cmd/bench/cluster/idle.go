@@ -37,24 +37,22 @@ func (m *meter) work() (cpu time.Duration, wakeups int64, err error) {
 
 // weigh measures memory. before is dockerd's before the cluster was formed.
 func (m *meter) weigh(before uint64, t column) error {
-	after, err := memory(m.world, m.processes()...)
+	after, private, err := memory(m.world, m.processes()...)
 	if err != nil {
 		return err
 	}
 	t.note(rss, fmt.Sprintf("%d MiB", after>>20))
-	dockerd, err := memory(m.world, "dockerd")
+	t.note(rssPrivate, fmt.Sprintf("%d MiB", private>>20))
+	dockerd, _, err := memory(m.world, "dockerd")
 	t.note(rssDocker, fmt.Sprintf("%+d MiB (from %d)", (int64(dockerd)-int64(before))>>20, before>>20))
 	return err
 }
 
-// memory returns the mean over all hosts.
-func memory(w *world, processes ...string) (sum uint64, err error) {
+// memory returns the means over all hosts, with and without mapped files.
+func memory(w *world, processes ...string) (all, private uint64, err error) {
 	for _, h := range w.Hosts {
-		n, err := h.Memory(processes...)
-		if err != nil {
-			return 0, err
-		}
-		sum += n
+		own, mapped, failed := h.Memory(processes...)
+		all, private, err = all+own+mapped, private+own, errors.Join(err, failed)
 	}
-	return sum / uint64(len(w.Hosts)), nil
+	return all / uint64(len(w.Hosts)), private / uint64(len(w.Hosts)), err
 }

@@ -28,7 +28,7 @@ type system interface {
 	// Updates replace two at a time, start-first, and monitor each for 0.1 s.
 	deploy(ctx context.Context, image string) error
 	// fail updates to an image that can't run, and returns when the update has
-	// been rolled back.
+	// been rolled back. It monitors for 5 s, as Docker may take longer than 0.1 s to report an exit.
 	fail(ctx context.Context, image string) error
 	remove(ctx context.Context) error
 	// write changes the cluster's state through a host.
@@ -57,7 +57,7 @@ type meter struct {
 // measure takes all measurements. Their order matters: each starts with the state
 // that the previous one leaves. One that fails is skipped and its error printed.
 func measure(ctx context.Context, w *world, s system, rounds int, t column) error {
-	before, err := memory(w, "dockerd")
+	before, _, err := memory(w, "dockerd")
 	if err != nil {
 		return err
 	}
@@ -84,8 +84,8 @@ func measure(ctx context.Context, w *world, s system, rounds int, t column) erro
 		{"crash", 1, func(ctx context.Context) error { return m.crash(ctx, rounds) }},
 		{"drain", 1, m.drained},
 		{"leader stopped", rounds, m.stopped},
-		{"host cut off", 1, m.hostCut},
-		{"leader cut off", 1, m.leaderCut},
+		{"host cut off", rounds, m.hostCut},
+		{"leader cut off", rounds, m.leaderCut},
 	} {
 		for range part.rounds {
 			if err := part.run(ctx); err != nil {

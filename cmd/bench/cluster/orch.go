@@ -48,7 +48,7 @@ func newOrch(w *world, binary string) (*orch, error) {
 
 const playbook = `stack("bench", services = [service(
     "web", image = param("image"), replicas = 12, stop_grace = "1s", drain = "0s",
-    update = rollout(parallelism = 2, order = "start-first", monitor = "100ms"),
+    update = rollout(parallelism = 2, order = "start-first", monitor = param("monitor", default = "100ms")),
 )])
 `
 
@@ -176,7 +176,7 @@ func (o *orch) deploy(ctx context.Context, image string) error {
 }
 
 func (o *orch) fail(ctx context.Context, image string) error {
-	err := o.deploy(ctx, image)
+	_, err := o.run(ctx, o.Hosts[0], "", "run", o.playbook, "--set", "image="+image, "--set", "monitor=5s")
 	if err == nil {
 		return fmt.Errorf("an image that can't run was deployed")
 	}

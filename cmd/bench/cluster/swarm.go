@@ -128,7 +128,8 @@ func (s *swarm) deploy(ctx context.Context, image string) error {
 }
 
 func (s *swarm) fail(ctx context.Context, image string) error {
-	if err := s.deploy(ctx, image); err != nil {
+	command := "service update " + swarmUpdates + " --update-monitor 5s --image " + image + " web"
+	if _, err := docker(ctx, s.Hosts[0], strings.Fields(command)...); err != nil {
 		return err
 	}
 	for {

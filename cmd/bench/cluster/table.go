@@ -24,12 +24,13 @@ const (
 	idleCPU     = "idle: part of a core on a host"
 	idleWakeups = "idle: wake-ups of threads per second"
 	rss         = "memory of a manager or engine, 12 running"
+	rssPrivate  = "the same without the mapped binary"
 	rssDocker   = "dockerd's part of it, above idle"
 )
 
 var lines = []struct{ what, goal string }{
 	{form, ""},
-	{create, "orch/bare 1.25"},
+	{create, "orch/own 1.1"},
 	{update, "orch/swarm 0.4"},
 	{rolledBack, "orch/swarm 1"},
 	{crash, "0.4s"},
@@ -42,6 +43,7 @@ var lines = []struct{ what, goal string }{
 	{idleCPU, "0.5 %"},
 	{idleWakeups, ""},
 	{rss, "50 MiB"},
+	{rssPrivate, ""},
 	{rssDocker, ""},
 }
 
@@ -86,13 +88,13 @@ func (t *table) median(system, what string) time.Duration {
 
 func (t *table) print(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "12 REPLICAS ON 3 HOSTS\tBARE\tOWN NETWORK\tSWARM\tORCH\tORCH/SWARM\tORCH/BARE\tGOAL")
+	fmt.Fprintln(w, "12 REPLICAS ON 3 HOSTS\tBARE\tOWN NETWORK\tSWARM\tORCH\tORCH/SWARM\tORCH/OWN\tGOAL")
 	for _, l := range lines {
 		bare, network := t.median("bare", l.what), t.median("bare, own network", l.what)
 		theirs, ours := t.median("swarm", l.what), t.median("orch", l.what)
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s%s\t%s%s\t%s\t%s\t%s\n", l.what, short(bare), short(network),
 			short(theirs), t.notes[[2]string{"swarm", l.what}], short(ours), t.notes[[2]string{"orch", l.what}],
-			ratio(ours, theirs), ratio(ours, bare), l.goal)
+			ratio(ours, theirs), ratio(ours, network), l.goal)
 	}
 	return w.Flush()
 }

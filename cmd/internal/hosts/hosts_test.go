@@ -170,7 +170,7 @@ func TestProcessesOfHosts(t *testing.T) {
 			}
 		}
 	}
-	if m, err := a.Memory("sleep"); err != nil || m == 0 {
+	if m, mapped, err := a.Memory("sleep"); err != nil || m == 0 || mapped == 0 {
 		t.Errorf("it takes %d bytes: %v", m, err)
 	}
 	if err := a.KillAll("sleep"); err != nil {

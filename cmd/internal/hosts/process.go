@@ -102,14 +102,13 @@ func wakeParent(pid int) {
 // KillAll kills all Processes(names...), as a crash does.
 func (h *Host) KillAll(names ...string) error { return h.Signal(syscall.SIGKILL, names...) }
 
-// Memory returns the resident memory of Processes(names...), in bytes. Pages of a
-// program's file that several of its processes have mapped count once.
-func (h *Host) Memory(names ...string) (uint64, error) {
+// Memory returns the resident memory of Processes(names...), in bytes: their own, and that of mapped files, which the
+// kernel can drop. Pages of a program's file that several of its processes have mapped count once.
+func (h *Host) Memory(names ...string) (private, mapped uint64, err error) {
 	all, err := h.Processes(names...)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	var sum uint64
 	files := map[string]uint64{}
 	for _, pid := range all {
 		program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
@@ -118,15 +117,15 @@ func (h *Host) Memory(names ...string) (uint64, error) {
 		}
 		own, file, err := resident(pid)
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
-		sum += own
+		private += own
 		files[program] = max(files[program], file)
 	}
 	for _, n := range files {
-		sum += n
+		mapped += n
 	}
-	return sum, nil
+	return private, mapped, nil
 }
 
 // resident returns how much memory a process has of its own and how much of
