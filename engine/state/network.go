@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -52,6 +53,7 @@ func (w *writer) putNetworks(r *api.Release) error {
 	if used := w.StillUsed(r.Stack, r.Spec.Networks); used != "" {
 		return refuse(InUse, "%s: %s", used, LeaveFirst)
 	}
+	mtu, routes := sync.OnceValue(w.mtu), sync.OnceValue(w.hostRoutes) // both read all nodes
 	for _, n := range r.Spec.Networks {
 		if spec.Elsewhere(n.Name) {
 			if why := w.JoinProblem(n.Name); why != "" {
@@ -71,8 +73,8 @@ func (w *writer) putNetworks(r *api.Release) error {
 			}
 			continue
 		}
-		made := &api.Network{Id: id, Stack: r.Stack, Spec: n, CreatedAt: w.now, Mtu: w.mtu()}
-		if err := w.number(made, w.wanted(r, n.Name)); err != nil {
+		made := &api.Network{Id: id, Stack: r.Stack, Spec: n, CreatedAt: w.now, Mtu: mtu()}
+		if err := w.number(made, w.wanted(r, n.Name), routes()); err != nil {
 			return err
 		}
 		w.put(networkTable, made)
@@ -116,12 +118,15 @@ func (w *writer) wanted(r *api.Release, name string) int {
 	return n
 }
 
-// number chooses a network's VNI and its subnet.
-func (w *writer) number(n *api.Network, addresses int) error {
-	taken, vnisTaken := w.takenSubnets(), map[uint32]bool{}
+// number chooses a network's VNI and its subnet, which overlaps neither other networks nor routes.
+func (w *writer) number(n *api.Network, addresses int, routes []takenSubnet) error {
+	var taken []takenSubnet
+	vnisTaken := map[uint32]bool{}
 	for _, o := range w.Networks() {
 		vnisTaken[o.Vni] = true
+		taken = append(taken, takenSubnet{netip.MustParsePrefix(o.Subnet), "network " + o.Id})
 	}
+	taken = append(taken, routes...)
 	start := w.hashOf(n.Id)
 	for n.Vni = uint32(start % vnis); n.Vni == 0 || vnisTaken[n.Vni]; {
 		n.Vni = (n.Vni + 1) % vnis
@@ -162,15 +167,13 @@ type takenSubnet struct {
 	whose  string
 }
 
-// takenSubnets returns the subnets of all networks and of the hosts' own routes.
-func (w *writer) takenSubnets() []takenSubnet {
-	var all []takenSubnet
-	for _, n := range w.Networks() {
-		all = append(all, takenSubnet{netip.MustParsePrefix(n.Subnet), "network " + n.Id})
-	}
+// hostRoutes returns the subnets of the hosts' own routes, each once.
+func (w *writer) hostRoutes() (all []takenSubnet) {
+	seen := map[netip.Prefix]bool{}
 	for _, n := range w.Nodes() {
 		for _, text := range n.GetFacts().GetPlane().GetRoutes() {
-			if p, err := netip.ParsePrefix(text); err == nil && p.Addr().Is4() {
+			if p, err := netip.ParsePrefix(text); err == nil && p.Addr().Is4() && !seen[p] {
+				seen[p] = true
 				all = append(all, takenSubnet{p, "a route of node " + n.Name})
 			}
 		}
