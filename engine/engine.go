@@ -158,7 +158,7 @@ func (e *Engine) open(keys datadir.Keys) (err error) {
 	}
 	e.dispatcher = &dispatch.Dispatcher{
 		Store: e.store, Watch: func() dispatch.Watcher { return e.store.Watch() }, Open: e.key.Open,
-		Membership: enroll.Membership, Serves: e.serving.Load, Logger: e.cfg.Logger,
+		Membership: enroll.Membership, Serves: e.serving.Load, Predecessor: e.store.Predecessor, Logger: e.cfg.Logger,
 	}
 	e.handlers()
 	return nil

@@ -53,7 +53,7 @@ func (e *Engine) handlers() {
 	}
 	path, agents := apiconnect.NewAgentServiceHandler(e.dispatcher, onlyLarge) // for agents that can't unpack
 	all := http.NewServeMux()
-	all.Handle(path, e.onlyLeader(agents))
+	all.Handle(path, e.onlyLeader(dispatch.SmallBuffers(agents)))
 	// Every engine has the keys, so this also works while none leads.
 	all.Handle(apiconnect.NodeServiceKeysProcedure, e.checked(mux))
 	// The engine that an operator has reached joins the ends of its tunnels.

@@ -42,7 +42,9 @@ type Dispatcher struct {
 	Membership func(v state.View, node string) *api.Membership
 	// Serves, if set, reports whether sessions reach the dispatcher yet.
 	Serves func() bool
-	Logger *slog.Logger
+	// Predecessor, if set, returns the node of the previous leader, and when this engine last heard from it.
+	Predecessor func() (node string, heard time.Time)
+	Logger      *slog.Logger
 
 	mu       sync.Mutex
 	sessions map[string]*session  // by node id

@@ -84,7 +84,7 @@ func newRig(t *testing.T) *rig {
 	mux.Handle(apiconnect.NewAgentServiceHandler(r.d))
 	w, err := r.authority.Wallet(ca.Subject{Role: ca.Engine, ID: "e"})
 	r.check(err)
-	r.server = httptest.NewUnstartedServer(w.Middleware(mux))
+	r.server = httptest.NewUnstartedServer(w.Middleware(dispatch.SmallBuffers(mux)))
 	r.server.EnableHTTP2 = true
 	r.server.TLS = w.Server()
 	r.server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo)

@@ -43,6 +43,15 @@ func (g grace) next(now time.Time, listened bool, missing int) grace {
 	return g
 }
 
+// forPredecessor returns from when the silence of the previous leader's node counts. It has caused the election, so one
+// heartbeat of it counts already, unless the election or the grace took long.
+func (g grace) forPredecessor(heard time.Time, heartbeat time.Duration) time.Time {
+	if gap := g.from.Sub(heard); gap > 0 && gap < downAfter*heartbeat {
+		return g.from.Add(-min(gap, heartbeat))
+	}
+	return g.from
+}
+
 // contact is when a node was last heard.
 type contact struct {
 	last      time.Time
@@ -102,6 +111,10 @@ func (d *Dispatcher) contacts(nodes []*api.Node, now time.Time) (all []contact, 
 func (d *Dispatcher) supervise(ctx context.Context) {
 	g := grace{missing: math.MaxInt}
 	var before []silence
+	predecessor, heard := "", time.Time{}
+	if d.Predecessor != nil {
+		predecessor, heard = d.Predecessor()
+	}
 	var pause time.Duration
 	for slept := time.Now(); d.awaitCheck(ctx, pause); slept = time.Now() {
 		now, nodes := time.Now(), d.Store.View().Nodes()
@@ -113,8 +126,11 @@ func (d *Dispatcher) supervise(ctx context.Context) {
 		var marks errgroup.Group
 		marks.SetLimit(markAtOnce)
 		for i, n := range nodes {
-			c := contacts[i]
-			silent, limit := min(now.Sub(c.last), now.Sub(g.from)), downAfter*c.every
+			c, from := contacts[i], g.from
+			if n.Id == predecessor {
+				from = g.forPredecessor(heard, c.every)
+			}
+			silent, limit := min(now.Sub(c.last), now.Sub(from)), downAfter*c.every
 			all[i] = silence{n, n.Status != api.NodeUp || silent >= c.suspectAfter()}
 			switch {
 			case n.Status == api.NodeUp && silent >= limit:

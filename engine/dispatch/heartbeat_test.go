@@ -46,3 +46,14 @@ func TestNextCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestGraceOfThePredecessor(t *testing.T) {
+	const ms = time.Millisecond
+	g := grace{from: time.Now()}
+	counted := map[time.Duration]time.Duration{-ms: 0, 20 * ms: 20 * ms, 1500 * ms: 1000 * ms, time.Hour: 0}
+	for gap, want := range counted {
+		if got := g.from.Sub(g.forPredecessor(g.from.Add(-gap), time.Second)); got != want {
+			t.Errorf("of %s without a leader, %s count, want %s", gap, got, want)
+		}
+	}
+}

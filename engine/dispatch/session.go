@@ -71,7 +71,7 @@ func (d *Dispatcher) Session(
 	silence := time.NewTimer(downAfter * s.every)
 	defer silence.Stop()
 	go func() { // ends with the stream, which ends when Session returns
-		received <- d.receive(s, stream, silence)
+		received <- d.receive(ctx, s, stream, silence)
 	}()
 	return d.send(ctx, s, stream, received, silence.C)
 }
@@ -146,9 +146,11 @@ func (d *Dispatcher) finish(s *session) {
 }
 
 func (d *Dispatcher) receive(
-	s *session, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage], silence *time.Timer,
+	ctx context.Context, s *session, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage],
+	silence *time.Timer,
 ) error {
 	for {
+		awaitMessage(ctx)
 		m, err := stream.Receive()
 		if err != nil {
 			return err

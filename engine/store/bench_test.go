@@ -139,7 +139,7 @@ func BenchmarkFailover(b *testing.B) {
 }
 
 // The longest write while a snapshot of a million tasks is written, and in the same time without one. A write includes
-// the sync of the disk.
+// the sync of the disk; Apply alone is measured on a copy of the state.
 func BenchmarkWritesDuringASnapshot(b *testing.B) {
 	s := lead(b, sealed(b.TempDir()))
 	defer shut(b, s)
@@ -166,12 +166,15 @@ func BenchmarkWritesDuringASnapshot(b *testing.B) {
 	}
 	_, tasks := s.View().Size()
 	require.Equal(b, 1_000_000, tasks)
-	var during, without time.Duration
+	var during, apply, without time.Duration
 	for b.Loop() {
 		done, began := make(chan error, 1), time.Now()
 		go func() { done <- s.Snapshot() }()
 		for len(done) == 0 {
 			during = max(during, write(putNode("n")))
+			began, v := time.Now(), s.View()
+			require.NoError(b, v.Fork().Apply(v.Index()+1, putNode("n")).Err)
+			apply = max(apply, time.Since(began))
 		}
 		require.NoError(b, <-done)
 		for end := time.Now().Add(time.Since(began)); time.Now().Before(end); {
@@ -179,5 +182,6 @@ func BenchmarkWritesDuringASnapshot(b *testing.B) {
 		}
 	}
 	b.ReportMetric(1000*during.Seconds(), "during-ms")
+	b.ReportMetric(1000*apply.Seconds(), "apply-ms")
 	b.ReportMetric(1000*without.Seconds(), "without-ms")
 }

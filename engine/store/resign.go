@@ -22,7 +22,8 @@ type resignation struct {
 	work      sync.WaitGroup
 
 	mu        sync.Mutex
-	successor Member // the leader since then
+	successor Member    // the leader since then
+	heard     time.Time // when that has last sent anything
 }
 
 // Trouble returns why the disk takes no writes, or nil if it does.
@@ -99,7 +100,7 @@ func (r *resignation) noteLeader(rpc raft.RPC) {
 	if q, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.successor = Member{ID: string(q.ID), Address: string(q.Addr)}
+		r.successor, r.heard = Member{ID: string(q.ID), Address: string(q.Addr)}, time.Now()
 	}
 }
 
@@ -108,4 +109,11 @@ func (r *resignation) leader() (id, address string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.successor.ID, r.successor.Address
+}
+
+// Predecessor returns the id of the last other engine that this one has followed, or "", and when it was last heard.
+func (s *Store) Predecessor() (id string, heard time.Time) {
+	s.resign.mu.Lock()
+	defer s.resign.mu.Unlock()
+	return s.resign.successor.ID, s.resign.heard
 }

@@ -1,0 +1,56 @@
+package dispatch
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net/http"
+	"slices"
+)
+
+// SmallBuffers wraps the handler of sessions, so that an idle one doesn't keep buffers for large messages.
+func SmallBuffers(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body := &peekable{bufio.NewReaderSize(r.Body, 16), r.Body}
+		r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, body))
+		r.Body = body
+		next.ServeHTTP(smallFrames{w}, r)
+	})
+}
+
+type bodyKey struct{}
+
+type peekable struct {
+	*bufio.Reader
+	io.Closer
+}
+
+// awaitMessage waits until the next message of a request arrives, or its body fails. Receive would wait with a buffer
+// from a pool, which is as large as any message that it was used for.
+func awaitMessage(ctx context.Context) {
+	if body, ok := ctx.Value(bodyKey{}).(*peekable); ok {
+		_, _ = body.Peek(1) // Receive gets the error again
+	}
+}
+
+// frameSize makes a frame of HTTP/2 fit 4 KiB, with its header and the prefix of a message.
+const frameSize = 4096 - 9 - 5
+
+// smallFrames limits the size of frames, as a connection keeps a buffer for its largest one.
+type smallFrames struct{ http.ResponseWriter }
+
+func (w smallFrames) Write(p []byte) (written int, err error) {
+	for frame := range slices.Chunk(p, frameSize) {
+		if written > 0 {
+			w.Flush()
+		}
+		n, err := w.ResponseWriter.Write(frame)
+		if written += n; err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}
+
+// Flush implements http.Flusher.
+func (w smallFrames) Flush() { _ = http.NewResponseController(w.ResponseWriter).Flush() } // the next write fails, too
