@@ -20,6 +20,9 @@ func (w wholeMessages) Do(r *http.Request) (*http.Response, error) {
 // prefixSize is that of a gRPC message: a byte of flags, and the length of the content as 4 bytes, big-endian.
 const prefixSize = 5
 
+// maxRead limits the size of frames, as the leader keeps a buffer for the largest one of each connection.
+const maxRead = 4096
+
 // joined reads gRPC messages, and returns each prefix together with the start of its content.
 type joined struct {
 	io.ReadCloser
@@ -35,6 +38,7 @@ func (j *joined) Read(p []byte) (int, error) {
 		}
 		j.prefix, j.left = prefix, int(binary.BigEndian.Uint32(prefix[1:]))
 	}
+	p = p[:min(len(p), maxRead)]
 	n := copy(p, j.prefix)
 	if j.prefix = j.prefix[n:]; j.left == 0 || n == len(p) {
 		return n, nil

@@ -26,3 +26,12 @@ func TestPrefixAndContentAreReadTogether(t *testing.T) {
 	}
 	require.NoError(t, iotest.TestReader(body(), []byte(strings.Join(messages, ""))))
 }
+
+func TestLargeMessagesAreReadInParts(t *testing.T) {
+	message := "\x00\x00\x01\x00\x00" + strings.Repeat("x", 1<<16)
+	r := &joined{ReadCloser: io.NopCloser(strings.NewReader(message))}
+	n, err := r.Read(make([]byte, len(message)))
+	require.NoError(t, err)
+	require.Equal(t, maxRead, n)
+	require.NoError(t, iotest.TestReader(r, []byte(message[n:])))
+}
