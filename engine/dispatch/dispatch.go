@@ -14,7 +14,7 @@ import (
 const (
 	// perSession is about what a change costs a session, with the answer; mostPause the longest pause between changes.
 	perSession = 300 * time.Microsecond
-	mostPause  = time.Second
+	mostPause  = 2 * time.Second
 )
 
 // Store is the part of the replicated state that sessions need.

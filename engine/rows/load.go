@@ -68,10 +68,27 @@ func (l *loader) add(t *Table, row any) bool {
 	}
 	for _, c := range t.counts {
 		if key := c.key(row); key != "" {
-			inner(l.counts, c)[key]++
+			counts := inner(l.counts, c)
+			if counts[key]++; len(counts) == mostCounts {
+				l.flush(c)
+			}
 		}
 	}
 	return true
+}
+
+// mostCounts is how many keys of a count are collected: more than there are nodes, but few enough for the CPU's cache.
+const mostCounts = 1 << 14
+
+// flush adds what was collected for a count to its tree.
+func (l *loader) flush(c *Count) {
+	t, counts := &l.db.trees[c.tree], l.counts[c]
+	for _, key := range slices.Sorted(maps.Keys(counts)) {
+		if before, ok := t.set(l.owner, key, counts[key]).(int); ok {
+			t.set(l.owner, key, before+counts[key])
+		}
+	}
+	clear(counts)
 }
 
 func inner[K comparable, V any](outer map[K]map[string]V, key K) map[string]V {
@@ -93,12 +110,8 @@ func (l *loader) index(rankings []*Ranking) {
 			}
 		})
 	}
-	for c, counts := range l.counts {
-		trees.Go(func() {
-			for _, key := range slices.Sorted(maps.Keys(counts)) {
-				l.db.trees[c.tree].set(l.owner, key, counts[key])
-			}
-		})
+	for c := range l.counts {
+		trees.Go(func() { l.flush(c) })
 	}
 	trees.Wait()
 	for _, r := range rankings {

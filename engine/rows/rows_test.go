@@ -92,6 +92,20 @@ func TestLoadRefusesAnIDTwice(t *testing.T) {
 	}
 }
 
+func TestLoadCountsManyKeys(t *testing.T) {
+	const keys = mostCounts + 100
+	w := twin{rows: map[string]any{}}
+	for i := range 3 * keys {
+		w.rows[fmt.Sprint(i)] = &row{fmt.Sprint(i), []string{fmt.Sprint(i % keys)}}
+	}
+	db := w.loaded(t, true).db
+	for key := range keys {
+		if n := db.Count(byTags, fmt.Sprint(key)); n != 3 {
+			t.Fatalf("key %d has %d rows", key, n)
+		}
+	}
+}
+
 // Indexes, counts and rankings equal recomputed ones in every DB, whatever was started on it at the same time.
 func TestAgainstAMap(t *testing.T) {
 	all := []twin{{schema.Empty(), map[string]any{}}}

@@ -137,17 +137,23 @@ func (n *node) set(key string, value any) (old any) {
 
 // split splits a child. Each half gets arrays of its own: a shared one would keep what the other half has replaced.
 func (n *node) split(i int) {
-	const half = mostKeys / 2
 	left, right := n.children[i], &node{owner: n.owner}
-	keys := left.keys
-	if left.keys = slices.Clone(keys[:half]); left.leaf() {
-		right.keys = slices.Clone(keys[half:])
-		left.values, right.values = slices.Clone(left.values[:half]), slices.Clone(left.values[half:])
-	} else {
-		right.keys = slices.Clone(keys[half+1:])
+	const half, last = mostKeys / 2, mostKeys - 1
+	keys, between := left.keys, left.keys[half]
+	switch {
+	case !left.leaf():
+		left.keys, right.keys = slices.Clone(keys[:half]), slices.Clone(keys[half+1:])
 		left.children, right.children = slices.Clone(left.children[:half+1]), slices.Clone(left.children[half+1:])
+	case n.owner.ascending && i == len(n.keys): // the next keys go to the right, so the left one stays full
+		between = keys[last]
+		right.keys = append(make([]string, 0, mostKeys), between)
+		right.values = append(make([]any, 0, mostKeys), left.values[last])
+		left.keys, left.values = keys[:last], slices.Delete(left.values, last, mostKeys)
+	default:
+		left.keys, right.keys = slices.Clone(keys[:half]), slices.Clone(keys[half:])
+		left.values, right.values = slices.Clone(left.values[:half]), slices.Clone(left.values[half:])
 	}
-	n.keys, n.children = slices.Insert(n.keys, i, keys[half]), slices.Insert(n.children, i+1, right)
+	n.keys, n.children = slices.Insert(n.keys, i, between), slices.Insert(n.children, i+1, right)
 }
 
 // delete removes a key, and returns its value, or nil.
