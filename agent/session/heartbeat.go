@@ -25,9 +25,10 @@ func beat(ctx context.Context, every time.Duration, send func() error) {
 	}
 }
 
-// untilBeat returns the pause before the next heartbeat, within 15 % of every. Jitter spreads thousands of agents over
+// untilBeat returns the pause before the next heartbeat, within 20 % of every. Jitter spreads thousands of agents over
 // the interval. Rounding lets those with synchronized clocks send in small groups, each of which wakes the leader once.
+// An idle leader's own heartbeats leave at the same times.
 func untilBeat(now time.Time, every time.Duration) time.Duration {
 	next := now.Add(every - every/10 + rand.N(every/5))
-	return next.Round(min(every/10, 100*time.Millisecond)).Sub(now)
+	return next.Round(min(every/5, 200*time.Millisecond)).Sub(now)
 }

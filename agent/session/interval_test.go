@@ -14,9 +14,9 @@ func TestHeartbeatsArriveInGroups(t *testing.T) {
 		for i := range nodes {
 			now := start.Add(every * i / nodes)
 			pause := untilBeat(now, every)
-			require.InEpsilon(t, every, pause, 0.151)
+			require.InEpsilon(t, every, pause, 0.201)
 			groups[now.Add(pause).UnixNano()]++
 		}
-		require.InDelta(t, 45, int(nodes)/len(groups), 12, "heartbeats in a group")
+		require.InDelta(t, 85, int(nodes)/len(groups), 25, "heartbeats in a group")
 	}
 }

@@ -81,6 +81,7 @@ func (s *Store) call(ctx context.Context, do func(within time.Duration) outcome)
 	if !s.beginCall() {
 		return state.Result{}, errClosing
 	}
+	s.trans.pace.hurry()
 	done := make(chan outcome, 1)
 	go func() { // ends when raft answers: Close waits for it
 		defer s.calls.Done()

@@ -103,7 +103,7 @@ func Open(c Config) (*Store, error) {
 	// and it has no measurable benefit.
 	s.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: c.Layer, MaxPool: maxPool, MaxRPCsInFlight: 1, Timeout: answerWithin, Logger: raftLogger(c.Logger),
-	}), c.Address, s.resign)
+	}), c.Address, s.resign, newPacer(c.Timing.Heartbeat))
 	if err := s.start(c); err != nil {
 		s.trans.Close()
 		f.close()

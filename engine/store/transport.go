@@ -21,14 +21,15 @@ const (
 	maxPool = 3
 )
 
-// transport is raft's network transport with five additions: it can make the local raft start an
+// transport is raft's network transport with six additions: it can make the local raft start an
 // election, it retries votes on connections that died while idle, it records which engines answer, it
-// resumes replication as soon as an engine is back, and it reaches an engine that has moved at the
-// address that the engine's own requests name.
+// resumes replication as soon as an engine is back, it reaches an engine that has moved at the
+// address that the engine's own requests name, and it sends less while the leader is idle.
 type transport struct {
 	*raft.NetworkTransport
 	address raft.ServerAddress
 	resign  *resignation
+	pace    *pacer
 	rpcs    chan raft.RPC
 	end     chan struct{}
 	once    sync.Once
@@ -46,9 +47,9 @@ type transport struct {
 // it there may only be electable once the engine is reachable.
 type move struct{ from, to raft.ServerAddress }
 
-func newTransport(t *raft.NetworkTransport, address string, r *resignation) *transport {
+func newTransport(t *raft.NetworkTransport, address string, r *resignation, p *pacer) *transport {
 	tr := &transport{
-		NetworkTransport: t, address: raft.ServerAddress(address), resign: r,
+		NetworkTransport: t, address: raft.ServerAddress(address), resign: r, pace: p,
 		rpcs: make(chan raft.RPC), end: make(chan struct{}), heard: map[raft.ServerID]time.Time{},
 		away: map[raft.ServerID]uint64{}, moved: map[raft.ServerID]move{},
 	}
@@ -146,6 +147,7 @@ func (t *transport) LocalAddr() raft.ServerAddress { return t.address }
 
 func (t *transport) Close() error {
 	t.once.Do(func() { close(t.end) })
+	t.pace.hurry()
 	err := t.NetworkTransport.Close()
 	t.passing.Wait()
 	return err
@@ -157,6 +159,7 @@ func (t *transport) Close() error {
 func (t *transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) error {
+	t.pace.await(id, q)
 	if t.resign.silent.Load() {
 		return errSilent
 	}
@@ -170,6 +173,7 @@ func (t *transport) AppendEntries(
 	defer t.mu.Unlock()
 	if err != nil {
 		t.away[id] = q.Term
+		t.pace.hurry() // an engine that restarts needs the commit index
 		return err
 	}
 	t.heard[id] = time.Now()

@@ -31,7 +31,7 @@ func listen(t *testing.T, address string) *transport {
 	return newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: plainLayer{l}, MaxPool: maxPool, Timeout: answerWithin,
 		Logger: raftLogger(slog.New(slog.DiscardHandler)),
-	}), "", &resignation{})
+	}), "", &resignation{}, newPacer(defaultTiming.Heartbeat))
 }
 
 // grant grants every vote until the transport is closed. It waits until the given number of requests is
