@@ -32,7 +32,7 @@ func Sample(
 	}
 	begin := &api.Op{Kind: api.OpBegin, Slots: serving}
 	for _, slot := range v.SlotsOf(svc.Id) {
-		if !slot.Removed && slot.Group == "" {
+		if state.Declared(slot) {
 			begin.Replicas++
 		}
 	}

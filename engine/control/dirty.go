@@ -105,7 +105,8 @@ func (d *dirty) sleep(v state.View, now time.Time) time.Duration {
 // nodes or free room changed, those with unplaced tasks.
 func (d *dirty) changed(v state.View, changes []state.Change) {
 	touched := map[string]bool{} // services whose neighbours are marked, too
-	room, nodes := false, false
+	var nodes []string           // names of those that have changed
+	room := false
 	for _, c := range changes {
 		for _, delta := range c.Deltas {
 			row := delta.After
@@ -145,7 +146,9 @@ func (d *dirty) changed(v state.View, changes []state.Change) {
 					touched[s.Id] = true
 				}
 			case *api.Node:
-				nodes, room = true, true
+				if nodes, room = append(nodes, r.Name), true; delta.Before != nil {
+					nodes = append(nodes, delta.Before.(*api.Node).Name)
+				}
 				for _, t := range v.TasksOn(r.Id) {
 					d.services[t.ServiceId], touched[t.ServiceId] = true, true
 					d.focus[t.ServiceId].Touch(t.SlotId)
@@ -153,8 +156,8 @@ func (d *dirty) changed(v state.View, changes []state.Change) {
 			}
 		}
 	}
-	if nodes {
-		d.anyNode(v, touched)
+	if nodes != nil {
+		d.anyNode(v, slices.Compact(nodes), touched)
 	}
 	d.neighbours(v, touched)
 	if room {
@@ -201,15 +204,18 @@ func (d *dirty) neighbours(v state.View, changed map[string]bool) {
 
 // anyNode marks the services that depend on nodes without their tasks: global ones, and those that are being judged,
 // for which it matters where ports are open and whether another host is left to try.
-func (d *dirty) anyNode(v state.View, touched map[string]bool) {
+func (d *dirty) anyNode(v state.View, names []string, touched map[string]bool) {
 	for _, svc := range v.GlobalServices() {
 		d.services[svc.Id], touched[svc.Id] = true, true
+		for _, name := range names {
+			d.focus[svc.Id].Touch(state.SlotID(svc.Id, name))
+		}
 	}
 	d.waiting(v)
-	for _, st := range v.Stacks() {
-		for _, step := range v.Underway(st.Name).GetSteps() {
+	for _, r := range v.OpenReleases() {
+		for _, step := range r.Steps {
 			if step.State == api.StepBegun {
-				d.services[spec.ServiceID(st.Name, step.Service)] = true
+				d.services[spec.ServiceID(r.Stack, step.Service)] = true
 			}
 		}
 	}

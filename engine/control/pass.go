@@ -96,11 +96,16 @@ func (p *planner) releases(services []string) {
 	if len(services) > 0 {
 		ask()
 	}
-	for _, st := range p.view.Stacks() { // a stack without services has a release, too
-		if stack = st.Name; !p.view.HasServices(stack) {
-			names = nil
-			ask()
+	var empty []string // a stack without services has a release, too
+	for _, r := range p.view.OpenReleases() {
+		if !p.view.HasServices(r.Stack) {
+			empty = append(empty, r.Stack)
 		}
+	}
+	slices.Sort(empty)
+	for _, stack = range slices.Compact(empty) {
+		names = nil
+		ask()
 	}
 }
 
@@ -376,9 +381,9 @@ func (p *planner) forgetStacks() {
 			going[id] = true
 		}
 	}
-	for _, st := range p.view.Stacks() {
+	for _, st := range p.view.RemovedStacks() {
 		stays := func(s *api.Service) bool { return !going[s.Id] }
-		if st.Removed && !slices.ContainsFunc(p.view.ServicesOf(st.Name), stays) {
+		if !slices.ContainsFunc(p.view.ServicesOf(st.Name), stays) {
 			p.batch.DeleteStacks = append(p.batch.DeleteStacks, st.Name)
 		}
 	}

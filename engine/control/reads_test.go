@@ -3,12 +3,12 @@ package control_test
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/control"
@@ -17,14 +17,14 @@ import (
 	"orch/engine/state"
 )
 
-// crowded returns a cluster that runs services.
-func crowded(t testing.TB, nodes, services int, replicas int32) *simulate.World {
+// crowded returns a cluster whose stack app runs services, and others.
+func crowded(t testing.TB, nodes, services int, replicas int32, others ...*api.ServiceSpec) *simulate.World {
 	w := script.New()
 	w.Quick = true
 	for i := range nodes {
 		require.NoError(t, w.NodeUp(&api.Node{Id: fmt.Sprint("n", i)}))
 	}
-	stack := &api.StackSpec{Name: "app"}
+	stack := &api.StackSpec{Name: "app", Services: others}
 	for i := range services {
 		stack.Services = append(stack.Services, &api.ServiceSpec{
 			Name: fmt.Sprint("s", i), Mode: api.ModeReplicated, Replicas: replicas,
@@ -61,30 +61,54 @@ func reads(t *testing.T, w *simulate.World, c *api.Command) int64 {
 	return n.Load()
 }
 
-// An event takes the same work, however many nodes, services and tasks it doesn't concern, also in its own service.
+// An event takes the same work, however many nodes, stacks, services and tasks it doesn't concern, also in its own
+// service and in those that it depends on.
 func TestReadsOfAnEvent(t *testing.T) {
-	t.Run("tasks", func(t *testing.T) { sameReads(t, size{5, 3, 10}, size{5, 200, 10}, size{5, 3, 1000}) })
-	t.Run("nodes", func(t *testing.T) { sameReads(t, size{50, 10, 10}, size{500, 100, 10}) })
+	for name, sizes := range map[string][]size{
+		"services": {{5, 0, 3, 10}, {5, 0, 200, 10}},
+		"tasks":    {{5, 0, 3, 10}, {5, 0, 3, 1000}},
+		"stacks":   {{5, 1, 3, 10}, {5, 50, 3, 10}},
+		"nodes":    {{50, 0, 10, 10}, {500, 0, 100, 10}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			small, large := readsOfEvents(t, sizes[0]), readsOfEvents(t, sizes[1])
+			require.Equal(t, small, large)
+		})
+	}
 }
 
-type size struct{ nodes, services, replicas int }
+type size struct{ nodes, stacks, services, replicas int }
 
-func sameReads(t *testing.T, sizes ...size) {
-	var crash, join []int64
-	for _, size := range sizes {
-		w := crowded(t, size.nodes, size.services, int32(size.replicas))
-		task := w.State.View().Task("app/s1.1#1")
-		failed := &api.TaskStatus{TaskId: task.Id, State: api.TaskState_TASK_STATE_FAILED}
-		crash = append(crash, reads(t, w, &api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{
-			Reports: []*api.ReportStatus{{NodeId: task.NodeId, Statuses: []*api.TaskStatus{failed}}},
-		}}}))
-		require.NotEmpty(t, w.State.View().Task("app/s1.1#2").GetNodeId(), "it is replaced")
-		node := &api.Node{Id: "new", Name: "new"}
-		join = append(join, reads(t, w, &api.Command{Kind: &api.Command_PutNode{PutNode: node}}))
+// readsOfEvents returns the reads of several events in a cluster, by event.
+func readsOfEvents(t *testing.T, size size) map[string]int64 {
+	task := &api.TaskSpec{Runtime: api.RuntimeProcess, Command: []string{"true"}}
+	w := crowded(t, size.nodes, size.services, int32(size.replicas),
+		&api.ServiceSpec{Name: "everywhere", Mode: api.ModeGlobal, Task: task},
+		&api.ServiceSpec{Name: "client", Mode: api.ModeReplicated, Replicas: 1, Task: task,
+			DependsOn: []*api.Dependency{{Service: "s2", Condition: api.ConditionReady}}})
+	for i := range size.stacks {
+		_, err := w.Apply(&api.StackSpec{Name: fmt.Sprint("other", i)}, "run")
+		require.NoError(t, err)
 	}
-	require.Positive(t, min(crash[0], join[0]))
-	require.Equal(t, slices.Min(crash), slices.Max(crash), "a task crashes")
-	require.Equal(t, slices.Min(join), slices.Max(join), "a node joins")
+	require.NoError(t, w.Advance(time.Minute))
+	all, before := map[string]int64{}, w.State.View()
+	measure := func(event, creates string, c *api.Command) {
+		w.State = before.Fork()
+		all[event] = reads(t, w, c)
+		require.Positive(t, all[event])
+		require.NotEmpty(t, w.State.View().Task(creates).GetNodeId(), event)
+	}
+	for _, slot := range []string{"app/s1.1", "app/everywhere.n1", "app/client.1"} {
+		task := before.Task(slot + "#1")
+		failed := &api.TaskStatus{TaskId: task.Id, State: api.TaskState_TASK_STATE_FAILED}
+		measure(slot+" crashes", slot+"#2", &api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{
+			Reports: []*api.ReportStatus{{NodeId: task.NodeId, Statuses: []*api.TaskStatus{failed}}},
+		}}})
+	}
+	node := proto.CloneOf(before.Node("n1"))
+	node.Id, node.Name = "new", "new"
+	measure("a node joins", "app/everywhere.new#1", &api.Command{Kind: &api.Command_PutNode{PutNode: node}})
+	return all
 }
 
 // Steps are found among many, also those that remove services.

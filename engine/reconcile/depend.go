@@ -38,15 +38,16 @@ func (s *service) dependency(d *api.Dependency, first bool) string {
 	}
 	want := int(other.Spec.Replicas)
 	if other.Spec.Mode == api.ModeGlobal {
-		want = 0
-		for _, slot := range s.view.SlotsOf(other.Id) {
-			if !slot.Removed && slot.Group == "" {
-				want++
-			}
-		}
+		want = s.view.Declared(other.Id)
+	}
+	if !first {
+		want = min(want, 1)
 	}
 	have, why := 0, ""
-	for _, t := range s.view.TasksOf(other.Id) {
+	for t := range s.view.EachTaskOf(other.Id) {
+		if have >= want {
+			break
+		}
 		if !state.Wanted(t) {
 			continue
 		}
@@ -57,11 +58,8 @@ func (s *service) dependency(d *api.Dependency, first bool) string {
 			why = d.Service + strings.TrimPrefix(t.SlotId, other.Id) + " " + reason(t)
 		}
 	}
-	if !first {
-		want = min(want, 1)
-	}
-	switch {
-	case other.Spec.Mode == api.ModeGlobal && want == 0 && first && len(s.view.Nodes()) > 0:
+	switch nodes, _ := s.view.Size(); {
+	case other.Spec.Mode == api.ModeGlobal && want == 0 && first && nodes > 0:
 		return "it has no task yet"
 	case have >= want:
 		return ""

@@ -10,7 +10,7 @@ import (
 	"orch/engine/state"
 )
 
-// Most slots of a replicated service are quiet: they have one task, which stays as it is. A plan only counts them.
+// Most slots of a service are quiet: they have one task, which stays as it is. A plan only counts them.
 // Those whose task is in rotation needn't even be read again until they change.
 
 // quietSlots counts the slots that a plan leaves out.
@@ -19,15 +19,20 @@ type quietSlots struct {
 	out      int // whose tasks are not in rotation
 	starting int // of these, whose tasks don't serve
 	top      int // of a service that grows: its slots, also the others, are 1 to top
+
+	byNode    bool        // the service is global
+	busyNodes []*api.Node // those of its other slots, and those that lack one
 }
 
 // Focus names the slots that the next plan of a service has to read. Its owner must call Touch for each slot whose row,
-// tasks or tasks' nodes change, and drop it when Regroups says so.
+// tasks or tasks' nodes change, or that a global service would have on a node that changes. It must drop the Focus when
+// Regroups says so.
 type Focus struct {
 	slots   []string
 	svc     *api.Service // it is void when this row or the next one changes
 	rollout *api.Rollout
 	epoch   uint64 // the newest one of the tasks in other slots
+	size    int    // of the service, in slots
 }
 
 // Touch adds a slot by its id. A nil Focus stays nil.
@@ -35,7 +40,7 @@ func (f *Focus) Touch(slot string) {
 	if f == nil || f.svc == nil {
 		return
 	}
-	if f.slots = append(f.slots, slot); len(f.slots) > max(16, int(f.svc.Spec.Replicas)/4) {
+	if f.slots = append(f.slots, slot); len(f.slots) > max(16, f.size/4) {
 		*f = Focus{} // reading all in order is faster
 	}
 }
@@ -45,7 +50,7 @@ func Regroups(before, after *api.Slot) bool { return numbered(before) != numbere
 
 // numbered reports whether a slot counts as one of a service's replicas.
 func numbered(slot *api.Slot) bool {
-	if slot == nil || slot.Removed || slot.Group != "" {
+	if !state.Declared(slot) {
 		return false
 	}
 	_, err := strconv.Atoi(slot.Key)
@@ -80,23 +85,40 @@ func (s *service) load(slot *api.Slot, tasks []*api.Task) {
 	}
 }
 
-// loadBusy loads the slots that aren't quiet. It loads none, and returns false, unless the service is replicated, runs,
-// follows no other, and has as many slots as it wants, or only the first of them.
+// loadBusy loads the slots that aren't quiet. It loads none, and returns false, if the service is a job, is stopping,
+// follows another one, or has to renumber its slots.
 func (s *service) loadBusy(f *Focus) bool {
-	if s.svc.Spec.Mode != api.ModeReplicated || s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() ||
+	if s.svc.Spec.Mode == api.ModeJob || s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() ||
 		s.svc.Spec.GetPlacement().GetNear() != "" {
 		return false
 	}
-	next := &Focus{svc: s.svc, rollout: s.view.Rollout(s.svc.RolloutId)}
+	next := &Focus{svc: s.svc, rollout: s.view.Rollout(s.svc.RolloutId), size: int(s.svc.Spec.Replicas)}
+	if f != nil && f.svc == next.svc && f.rollout == next.rollout && f.epoch <= s.followed.Applied {
+		next.epoch = f.epoch
+	} else {
+		f = nil
+	}
+	if s.svc.Spec.Mode == api.ModeGlobal {
+		s.loadBusyNodes(f, next)
+	} else if !s.loadBusyReplicas(f, next) {
+		s.quiet = quietSlots{}
+		return false
+	}
+	s.Focus, s.Follows = next, len(s.slotIDs) > 0 && s.quiet.out > s.quiet.starting
+	return true
+}
+
+// loadBusyReplicas is like loadBusyNodes for a replicated service. It loads nothing, and returns false, unless the
+// service has as many slots as it wants, or only the first of them.
+func (s *service) loadBusyReplicas(f, next *Focus) bool {
 	slots := s.view.SlotTasks(s.svc.Id)
-	focused := f != nil && f.svc == next.svc && f.rollout == next.rollout && f.epoch <= s.followed.Applied
-	if focused {
-		slots, next.epoch = f.read(s.view), f.epoch
+	if f != nil {
+		slots = f.read(s.view)
 	}
 	var busy []*api.Slot
 	var theirs [][]*api.Task
-	quiet, have, quietTask := quietSlots{all: int(s.svc.Spec.Replicas)}, 0, s.quietTasks()
-	read, top := 0, "0"
+	s.quiet.all = int(s.svc.Spec.Replicas)
+	quietTask, read, have, top := s.quietTasks(), 0, 0, "0"
 	for slot, tasks := range slots {
 		var t *api.Task
 		if read++; numbered(slot) {
@@ -104,36 +126,42 @@ func (s *service) loadBusy(f *Focus) bool {
 				top = slot.Key
 			}
 			if have, t = have+1, quietTask(slot, tasks); t == nil {
-				quiet.all--
+				s.quiet.all--
 			}
 		}
-		switch {
-		case slot.Removed && len(tasks) == 0:
-			continue
-		case t == nil:
+		if t != nil {
+			s.countQuiet(t, next)
+		} else if !slot.Removed || len(tasks) > 0 {
 			busy, theirs = append(busy, slot), append(theirs, tasks)
-		case !state.Ready(t):
-			quiet.out, quiet.starting = quiet.out+1, quiet.starting+1
-		case t.Epoch > s.followed.Applied:
-			quiet.out++
-		default:
-			next.epoch = max(next.epoch, t.Epoch)
-			continue
+			next.Touch(slot.Id)
 		}
-		next.Touch(slot.Id)
 	}
 	switch lacking := int(s.svc.Spec.Replicas) - have; {
-	case focused || lacking == 0:
+	case f != nil || lacking == 0:
 	case lacking > 0 && read == have && top == strconv.Itoa(have):
-		quiet.all, quiet.top, next = quiet.all-lacking, have, nil
+		s.quiet.all, s.quiet.top = s.quiet.all-lacking, have
+		*next = Focus{} // the next plan adds more
 	default:
 		return false
 	}
 	for i, slot := range busy {
 		s.load(slot, theirs[i])
 	}
-	s.quiet, s.Focus, s.Follows = quiet, next, len(busy) > 0 && quiet.out > quiet.starting
 	return true
+}
+
+// countQuiet counts the task of a quiet slot. The slot stays in the next focus until the task is in rotation.
+func (s *service) countQuiet(t *api.Task, next *Focus) {
+	switch {
+	case !state.Ready(t):
+		s.quiet.out, s.quiet.starting = s.quiet.out+1, s.quiet.starting+1
+	case t.Epoch > s.followed.Applied:
+		s.quiet.out++
+	default:
+		next.epoch = max(next.epoch, t.Epoch)
+		return
+	}
+	next.Touch(t.SlotId)
 }
 
 // quietTasks returns a function that returns the live task of a slot if the slot is quiet, or nil.

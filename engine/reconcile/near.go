@@ -25,7 +25,7 @@ func (s *service) anchored(mine []string) {
 	there := s.view.SlotsOf(other)
 	state.SortSlots(there)
 	for _, slot := range there {
-		if anchors(slot) {
+		if state.Declared(slot) { // a surge may be dropped
 			theirs = append(theirs, slot.Key)
 		}
 	}
@@ -44,13 +44,10 @@ func (s *service) anchored(mine []string) {
 	}
 }
 
-// anchors reports whether tasks of another service can follow those of a slot. A surge may be dropped.
-func anchors(slot *api.Slot) bool { return slot != nil && !slot.Removed && slot.Group == "" }
-
 // unpaired reports whether the service that this one is near has no slot of that key.
 func (s *service) unpaired(key string) bool {
 	near := s.svc.Spec.GetPlacement().GetNear()
-	return near != "" && !anchors(s.view.Slot(state.SlotID(spec.ServiceID(s.svc.Stack, near), key)))
+	return near != "" && !state.Declared(s.view.Slot(state.SlotID(spec.ServiceID(s.svc.Stack, near), key)))
 }
 
 // pairs gives each of mine one of theirs: the one of the same name, else one that nobody has yet, else all in turn.

@@ -73,7 +73,7 @@ func (s *service) slots() {
 func (s *service) wantedKeys() []string {
 	var keys []string
 	if s.svc.Spec.Mode == api.ModeGlobal {
-		for _, n := range s.view.Nodes() {
+		for _, n := range s.nodesToPlan() {
 			if s.eligible(n) {
 				keys = append(keys, s.keyOn(n))
 			}
@@ -100,7 +100,7 @@ func (s *service) eligible(n *api.Node) bool {
 // second one.
 func (s *service) keyOn(n *api.Node) string {
 	other := state.OtherKey(n.Name)
-	if slot := s.slot[state.SlotID(s.svc.Id, other)]; slot != nil && !slot.Removed && slot.Group == "" {
+	if slot := s.slot[state.SlotID(s.svc.Id, other)]; state.Declared(slot) {
 		return other
 	}
 	return n.Name

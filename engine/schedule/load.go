@@ -23,6 +23,7 @@ type Cluster interface {
 	TasksOf(service string) []*api.Task
 	TasksOn(node string) []*api.Task
 	LiveByNode(service string) map[string]int
+	LiveOf(service, node string) int
 	FailuresByNode(service, version string) (failures, hostFaults map[string]int)
 	Version(service, hash string) *api.Version // nil: unknown, takes no room
 }
@@ -71,12 +72,17 @@ func newPlacer(cluster Cluster) *placer {
 	}
 }
 
-// countService counts the tasks of a service by node, once.
-func (p *placer) countService(id string) {
+// countService counts the tasks of a service by node, once. pins, unless empty, are the only nodes that matter.
+func (p *placer) countService(id string, pins ...string) {
 	if p.perService[id] != nil {
 		return
 	}
-	p.perService[id] = p.cluster.LiveByNode(id)
+	if p.perService[id] = map[string]int{}; len(pins) == 0 {
+		p.perService[id] = p.cluster.LiveByNode(id)
+	}
+	for _, node := range pins {
+		p.perService[id][node] = p.cluster.LiveOf(id, node)
+	}
 	p.perSlot[id] = maps.Clone(p.perService[id])
 	tasks := p.cluster.TasksOf(id)
 	for _, t := range tasks {

@@ -44,8 +44,16 @@ type Decision struct{ Node, Reason string }
 // services and, if they reserve anything, of the nodes that it considers.
 func Place(c Cluster, requests []Request) []Decision {
 	p := newPlacer(c)
+	pins := map[string][]string{} // by service
 	for _, r := range requests {
-		p.countService(r.Service.Id)
+		if r.Pin == "" || r.Leave != "" {
+			p.countService(r.Service.Id)
+		} else {
+			pins[r.Service.Id] = append(pins[r.Service.Id], r.Pin)
+		}
+	}
+	for service, nodes := range pins {
+		p.countService(service, nodes...)
 	}
 	p.vacate(requests)
 	out := make([]Decision, len(requests))
@@ -118,14 +126,14 @@ func (p *placer) group(requests []Request, out []Decision) {
 			continue
 		}
 		c.near = 0
-		c.failing = c.Id == first.Avoid || p.fails(first, c)
+		c.failing = first.Pin == "" && (c.Id == first.Avoid || p.fails(first, c))
 		c.keep = c.Id == first.Keep
 		if fit = append(fit, c); c.slots == 0 && !c.failing {
 			unused++
 		}
 	}
 	queue := &byScore{nodes: fit}
-	if spread := first.Service.Spec.GetPlacement().GetSpread(); len(spread) > 0 {
+	if spread := first.Service.Spec.GetPlacement().GetSpread(); len(spread) > 0 && first.Pin == "" {
 		queue.spread = true
 		p.neighbourhoods(fit, first.Service.Id, spread)
 	} else {

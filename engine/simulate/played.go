@@ -119,7 +119,7 @@ func (p *Played) note(v state.View, w *World, deltas []state.Delta) {
 func (s *ServicePlayed) count(v state.View, svc *api.Service) {
 	regular := map[string]bool{} // whether one of the slot's tasks serves
 	for _, slot := range v.SlotsOf(svc.Id) {
-		if !slot.Removed && slot.Group == "" {
+		if state.Declared(slot) {
 			regular[slot.Id] = false
 		}
 	}

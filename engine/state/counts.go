@@ -20,6 +20,16 @@ var (
 	hostFaultsByVersion = countByNode(func(t *api.Task) bool { return t.Status.GetHostFaultSince() != nil }, versionOf)
 )
 
+var declaredSlots = rows.NewCount(schema, slotTable, func(slot *api.Slot) string {
+	if !Declared(slot) {
+		return ""
+	}
+	return slot.ServiceId
+})
+
+// Declared returns the number of a service's slots that are Declared.
+func (v View) Declared(service string) int { return v.db.Count(declaredSlots, service) }
+
 func versionOf(t *api.Task) string { return VersionID(t.ServiceId, t.Version) }
 
 // countByNode declares a count of some tasks by a group, unless that is nil, and their node.
@@ -44,6 +54,11 @@ func (v View) NodesByLoad() iter.Seq[string] { return v.db.Ranked(nodesByLoad) }
 // LiveByNode returns the numbers of a service's tasks that haven't ended, by node id. The caller may change the map.
 func (v View) LiveByNode(service string) map[string]int {
 	return v.db.Counts(liveTasksByService, service+" ")
+}
+
+// LiveOf is like LiveByNode for one node.
+func (v View) LiveOf(service, node string) int {
+	return v.db.Count(liveTasksByService, service+" "+node)
 }
 
 // FailuresByNode returns the numbers of a version's kept tasks that have failed, and of those that their host has kept

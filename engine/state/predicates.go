@@ -26,6 +26,9 @@ func Ready(t *api.Task) bool {
 // unreachable: RotationOf returns whether it gets new connections.
 func Serving(t *api.Task) bool { return Ready(t) && Wanted(t) }
 
+// Declared reports whether a slot is one that its service wants: it is neither removed nor part of a surge. nil isn't.
+func Declared(slot *api.Slot) bool { return slot != nil && !slot.Removed && slot.Group == "" }
+
 // Settled reports whether a service has no rollout that is under way, waits for an operator or has
 // failed.
 func (v View) Settled(svc *api.Service) bool {

@@ -39,6 +39,7 @@ var (
 	nodesByName        = rows.NewIndex(schema, nodeTable, one((*api.Node).GetName))
 	nodesByRole        = rows.NewIndex(schema, nodeTable, one((*api.Node).GetRole))
 	nodesByMeshAddress = rows.NewCount(schema, nodeTable, (*api.Node).GetMeshAddress)
+	nodesByStatus      = rows.NewCount(schema, nodeTable, (*api.Node).GetStatus)
 	servicesByMode     = rows.NewIndex(schema, serviceTable, one(modeOf))
 	servicesByAddress  = rows.NewIndex(schema, serviceTable, addressesOf)
 	servicesByNeed     = rows.NewIndex(schema, serviceTable, Needs)
@@ -49,7 +50,24 @@ var (
 	rolloutsByOutcome = rows.NewIndex(schema, rolloutTable, func(r *api.Rollout) []string {
 		return []string{r.Outcome}
 	})
+
+	removedStacks        = subset(stackTable, (*api.Stack).GetRemoved)
+	openReleases         = subset(releaseTable, func(r *api.Release) bool { return r.Outcome == "" })
+	nodesWithClosedPorts = subset(nodeTable, func(n *api.Node) bool { return len(n.Facts.GetPlane().GetClosed()) > 0 })
 )
+
+// marked is the only key of a subset.
+const marked = "+"
+
+// subset declares an index of the rows that meet a condition.
+func subset[T any](table *rows.Table, is func(T) bool) *rows.Index {
+	return rows.NewIndex(schema, table, func(row T) []string {
+		if is(row) {
+			return []string{marked}
+		}
+		return nil
+	})
+}
 
 // The keys of servicesByFeature.
 const withRoutes, withAlerts = "routes", "alerts"

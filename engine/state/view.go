@@ -55,6 +55,14 @@ func (v View) Nodes() []*api.Node { return list[*api.Node](v, nodeTable, "") }
 // Engines returns the nodes that have the role engine.
 func (v View) Engines() []*api.Node { return find[*api.Node](v, nodesByRole, api.RoleEngine) }
 
+// NodesWithClosedPorts returns the nodes that cannot listen on a published port.
+func (v View) NodesWithClosedPorts() []*api.Node {
+	return find[*api.Node](v, nodesWithClosedPorts, marked)
+}
+
+// NodesDown returns the number of nodes that are down.
+func (v View) NodesDown() int { return v.db.Count(nodesByStatus, api.NodeDown) }
+
 // Size returns the number of nodes, and that of tasks.
 func (v View) Size() (nodes, tasks int) { return v.db.Len(nodeTable), v.db.Len(taskTable) }
 
@@ -63,6 +71,12 @@ func (v View) Stack(name string) *api.Stack { return get[*api.Stack](v, stackTab
 
 // Stacks returns all stacks.
 func (v View) Stacks() []*api.Stack { return list[*api.Stack](v, stackTable, "") }
+
+// RemovedStacks returns the stacks that are being removed.
+func (v View) RemovedStacks() []*api.Stack { return find[*api.Stack](v, removedStacks, marked) }
+
+// OpenReleases returns the releases of all stacks that are in progress or queued.
+func (v View) OpenReleases() []*api.Release { return find[*api.Release](v, openReleases, marked) }
 
 // Release returns a release of a stack by its number, or nil.
 func (v View) Release(stack string, number uint64) *api.Release {
@@ -144,6 +158,13 @@ func (v View) Tasks() []*api.Task { return list[*api.Task](v, taskTable, "") }
 // TasksOf returns the tasks of a service.
 func (v View) TasksOf(service string) []*api.Task {
 	return list[*api.Task](v, taskTable, SlotID(service, ""))
+}
+
+// EachTaskOf is like TasksOf for callers that may not need all.
+func (v View) EachTaskOf(service string) iter.Seq[*api.Task] {
+	return func(yield func(*api.Task) bool) {
+		v.db.Prefix(taskTable, SlotID(service, ""))(func(row any) bool { return yield(row.(*api.Task)) })
+	}
 }
 
 // TasksOn returns the tasks of a node.

@@ -24,7 +24,7 @@ func (s *summary) count() {
 	}
 	byLength := map[int][]filled{} // of the key: that gives the order of state.SortSlots
 	for slot, tasks := range s.view.SlotTasks(s.svc.Id) {
-		if !slot.Removed && slot.Group == "" {
+		if state.Declared(slot) {
 			s.Want++
 		}
 		byLength[len(slot.Key)] = append(byLength[len(slot.Key)], filled{slot, tasks})
@@ -95,7 +95,7 @@ func (s *summary) slot(slot *api.Slot, tasks []*api.Task) {
 		s.loops(slot, t, tasks)
 	}
 	s.live += live
-	if ready && !slot.Removed && slot.Group == "" {
+	if ready && state.Declared(slot) {
 		s.Ready++
 		if updated {
 			s.Updated++

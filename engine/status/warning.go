@@ -17,20 +17,19 @@ func (s *summary) closed() (text string, everywhere bool) {
 		return "", false
 	}
 	var where []string
-	up := 0
-	for _, n := range s.view.Nodes() {
-		if s.down(n.Id) == nil {
-			up++
-		}
-		for _, c := range n.GetFacts().GetPlane().GetClosed() {
-			if s.down(n.Id) == nil && s.uses(c) {
-				where = append(where, n.Name)
-				text = fmt.Sprintf("%s is closed on %s: %s", api.PortText(c), strings.Join(where, ", "), c.Why)
-				break
-			}
+	var last *api.ClosedPort
+	for _, n := range s.view.NodesWithClosedPorts() {
+		closed := n.Facts.Plane.Closed
+		if i := slices.IndexFunc(closed, s.uses); i >= 0 && n.Status != api.NodeDown {
+			where, last = append(where, n.Name), closed[i]
 		}
 	}
-	return text, up > 0 && len(where) == up
+	if last == nil {
+		return "", false
+	}
+	nodes, _ := s.view.Size()
+	text = fmt.Sprintf("%s is closed on %s: %s", api.PortText(last), strings.Join(where, ", "), last.Why)
+	return text, len(where) == nodes-s.view.NodesDown()
 }
 
 // uses reports whether the service is reached by a published port: it publishes the port, or has routes there.
