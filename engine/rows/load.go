@@ -1,50 +1,29 @@
 package rows
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
 )
 
-// Load returns a DB with the rows that read adds, or the error of read, or one if an id is added twice. That is faster
-// than a transaction, most of all in the order of ids: rows are inserted while read continues, and indexes are filled
-// last, in the order of their keys.
-func (s *Schema) Load(read func(add func(*Table, any)) error) (*DB, error) {
+// Load returns a DB with the rows of a source, or the source's first error, or one if it has an id twice. That is
+// faster than a transaction, most of all in the order of ids: chunks are decoded on all cores while their rows are
+// inserted, and indexes are filled last, in the order of their keys.
+func (s *Schema) Load(from Source) (*DB, error) {
 	l := &loader{s.Empty(), &owner{ascending: true}, map[*Index]map[string][]string{}, map[*Count]map[string]int{}}
-	batches := make(chan []tableRow, 16)
-	var failed, twice error
-	go func() {
-		defer close(batches)
-		var batch []tableRow
-		failed = read(func(t *Table, row any) {
-			if batch = append(batch, tableRow{t, row}); len(batch) == batchSize {
-				batches <- batch
-				batch = make([]tableRow, 0, batchSize)
-			}
-		})
-		batches <- batch
-	}()
-	for batch := range batches {
-		for _, r := range batch {
-			if twice == nil && !l.add(r.table, r.row) {
-				twice = fmt.Errorf("it has row %q twice", r.table.id(r.row))
+	for b := range from.batches() {
+		if b.err != nil {
+			return nil, b.err
+		}
+		for _, r := range b.rows {
+			if !l.add(r.table, r.row) {
+				return nil, fmt.Errorf("it has row %q twice", r.table.id(r.row))
 			}
 		}
 	}
-	if err := cmp.Or(twice, failed); err != nil {
-		return nil, err
-	}
 	l.index(s.rankings)
 	return l.db, nil
-}
-
-const batchSize = 1024
-
-type tableRow struct {
-	table *Table
-	row   any
 }
 
 type loader struct {

@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -64,11 +65,23 @@ func (w twin) next(t *testing.T, r *rand.Rand) twin {
 }
 
 func (w twin) load(ids ...string) (*DB, error) {
-	return schema.Load(func(add func(*Table, any)) error {
-		for _, id := range ids {
-			add(table, w.rows[id])
-		}
-		return nil
+	return schema.Load(Source{
+		Next: func(buf []byte) ([]byte, error) {
+			n := min(len(ids), 7)
+			for _, id := range ids[:n] {
+				buf = append(append(buf, id...), '\n')
+			}
+			ids = ids[n:]
+			return buf, nil
+		},
+		NewDecoder: func() func([]byte, func(*Table, any)) error {
+			return func(chunk []byte, add func(*Table, any)) error {
+				for line := range bytes.Lines(chunk) {
+					add(table, w.rows[string(line[:len(line)-1])])
+				}
+				return nil
+			}
+		},
 	})
 }
 
@@ -87,7 +100,7 @@ func (w twin) loaded(t *testing.T, inOrder bool) twin {
 
 func TestLoadRefusesAnIDTwice(t *testing.T) {
 	w := twin{rows: map[string]any{"a": &row{id: "a"}}}
-	if _, err := w.load(slices.Repeat([]string{"a"}, 100*batchSize)...); err == nil {
+	if _, err := w.load(slices.Repeat([]string{"a"}, 100_000)...); err == nil {
 		t.Error("no error")
 	}
 }

@@ -2,7 +2,6 @@ package state
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"io"
 
 	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
@@ -62,27 +62,30 @@ func (v View) WriteSnapshot(to io.Writer) error {
 
 // Restore replaces all rows by those of a snapshot. After an error the state is unchanged.
 func (s *State) Restore(from io.Reader) error {
-	sum := crc32.New(castagnoli)
-	in := &summing{r: bufio.NewReaderSize(from, 64<<10), sum: sum}
+	in := &snapshotReader{r: bufio.NewReaderSize(from, 64<<10)}
 	magic := make([]byte, len(snapshotMagic))
-	if _, err := io.ReadFull(in, magic); err != nil || string(magic) != snapshotMagic {
+	if _, err := io.ReadFull(in.r, magic); err != nil || string(magic) != snapshotMagic {
 		return errors.New("not an orch snapshot")
 	}
 	header := &api.SnapshotHeader{}
-	var buf bytes.Buffer
-	if err := in.message(&buf, header); err != nil {
+	first, err := in.record(nil)
+	if err == nil {
+		content, _ := protowire.ConsumeBytes(first)
+		err = proto.Unmarshal(content, header)
+	}
+	if err != nil {
 		return fmt.Errorf("cannot read the snapshot's header: %w", err)
 	}
 	if header.Format != snapshotFormat {
 		return fmt.Errorf("the snapshot has format %d; this engine reads %d", header.Format, snapshotFormat)
 	}
-	db, err := schema.Load(in.records)
+	in.sum = crc32.Checksum(append(magic, first...), castagnoli)
+	db, err := schema.Load(rows.Source{Next: in.chunk, NewDecoder: newDecoder})
 	if err != nil {
 		return fmt.Errorf("the snapshot is corrupt: %w", err)
 	}
-	want := sum.Sum(nil)
 	got := make([]byte, 4)
-	if _, err := io.ReadFull(in.r, got); err != nil || string(got) != string(want) {
+	if _, err := io.ReadFull(in.r, got); err != nil || binary.BigEndian.Uint32(got) != in.sum {
 		return errors.New("the snapshot is corrupt: its checksum doesn't match")
 	}
 	s.mu.Lock()
@@ -91,71 +94,72 @@ func (s *State) Restore(from io.Reader) error {
 	return nil
 }
 
-// summing is a reader that adds all it reads to a checksum.
-type summing struct {
-	r   *bufio.Reader
-	sum io.Writer
-	one [1]byte // saves an allocation
+// snapshotReader reads the records of a snapshot.
+type snapshotReader struct {
+	r     *bufio.Reader
+	sum   uint32 // of the chunks so far, and of all before them
+	ended bool   // the empty record was read
 }
 
-// Read implements io.Reader.
-func (s *summing) Read(p []byte) (int, error) {
-	n, err := s.r.Read(p)
-	s.sum.Write(p[:n])
-	return n, err
-}
+// chunkSize is the size from which a chunk takes no more records, in bytes.
+const chunkSize = 128 << 10
 
-// ReadByte implements io.ByteReader.
-func (s *summing) ReadByte() (byte, error) {
-	b, err := s.r.ReadByte()
-	if err == nil {
-		s.one[0] = b
-		s.sum.Write(s.one[:])
-	}
-	return b, err
-}
-
-// records passes the rows of all records to add.
-func (s *summing) records(add func(*rows.Table, any)) error {
-	var buf bytes.Buffer
-	shared, rec := interner{}, &api.Record{}
-	for {
-		if err := s.message(&buf, rec); err != nil || rec.Row == nil {
-			return err
+// chunk appends whole records to buf, which is empty.
+func (s *snapshotReader) chunk(buf []byte) (_ []byte, err error) {
+	for !s.ended && len(buf) < chunkSize {
+		before := len(buf)
+		if buf, err = s.record(buf); err != nil {
+			return nil, err
 		}
-		table, row := rowOf(rec)
-		if table.ID(row) == "" {
-			return errors.New("a row has no id")
-		}
-		shared.row(row)
-		add(table, row)
+		s.ended = len(buf) == before+1
 	}
+	s.sum = crc32.Update(s.sum, castagnoli, buf)
+	return buf, nil
 }
 
-// message reads a length-delimited message. A corrupt length takes no more memory than there are
-// bytes left to read.
-func (s *summing) message(buf *bytes.Buffer, m proto.Message) error {
-	size, err := binary.ReadUvarint(s)
+// record appends a message and its length to buf. A corrupt length takes no more memory than there are bytes left to
+// read.
+func (s *snapshotReader) record(buf []byte) ([]byte, error) {
+	size, err := binary.ReadUvarint(s.r)
 	if err != nil {
-		return noEOF(err)
+		return nil, noEOF(err)
 	}
 	if size > maxRecord {
-		return fmt.Errorf("a record of %d bytes", size)
+		return nil, fmt.Errorf("a record of %d bytes", size)
 	}
-	if size <= uint64(s.r.Size()) { // as nearly all: it needn't be copied
-		b, err := s.r.Peek(int(size))
+	buf = binary.AppendUvarint(buf, size)
+	for left := int(size); left > 0; {
+		part, err := s.r.Peek(min(left, s.r.Size()))
 		if err != nil {
-			return noEOF(err)
+			return nil, noEOF(err)
 		}
-		defer s.r.Discard(len(b))
-		s.sum.Write(b)
-		return proto.Unmarshal(b, m)
+		buf, left = append(buf, part...), left-len(part)
+		_, _ = s.r.Discard(len(part)) // they are buffered
 	}
-	buf.Reset()
-	if _, err := io.CopyN(buf, s, int64(size)); err != nil {
-		return noEOF(err)
+	return buf, nil
+}
+
+// newDecoder is that of a rows.Source whose chunks are those of a snapshotReader.
+func newDecoder() func([]byte, func(*rows.Table, any)) error {
+	shared, rec := interner{}, &api.Record{}
+	return func(chunk []byte, add func(*rows.Table, any)) error {
+		for len(chunk) > 1 { // else the empty record is left
+			content, n := protowire.ConsumeBytes(chunk)
+			if err := proto.Unmarshal(content, rec); err != nil {
+				return err
+			}
+			if chunk = chunk[n:]; rec.Row == nil {
+				return errors.New("a row is of an unknown table")
+			}
+			table, row := rowOf(rec)
+			if table.ID(row) == "" {
+				return errors.New("a row has no id")
+			}
+			shared.row(row)
+			add(table, row)
+		}
+		return nil
 	}
-	return proto.Unmarshal(buf.Bytes(), m)
 }
 
 func noEOF(err error) error {

@@ -8,7 +8,7 @@ import (
 )
 
 // leastReplay is the size of log entries, in bytes, that an engine replays in about two seconds when it starts.
-const leastReplay = 32 << 20
+const leastReplay = 16 << 20
 
 // bytesPerTask is about what a task and its slot take in a snapshot.
 const bytesPerTask = 300
