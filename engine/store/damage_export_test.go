@@ -88,3 +88,16 @@ func SealedSnapshots(t testing.TB, dir string) raft.SnapshotStore {
 	}
 	return &sealedSnapshots{snaps, aead, filepath.Join(dir, "snapshots")}
 }
+
+// The name of the file that is synced in parts is a detail of raft's.
+func TestSinkKnowsItsFile(t *testing.T) {
+	_, trans := raft.NewInmemTransport("")
+	sink, err := SealedSnapshots(t, t.TempDir()).Create(1, 1, 1, raft.Configuration{}, 1, trans)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sink.Cancel()
+	if _, err := os.Stat(sink.(*sealedSink).file); err != nil {
+		t.Error(err)
+	}
+}

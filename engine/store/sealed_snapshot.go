@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
@@ -59,7 +60,10 @@ func (s *sealedSnapshots) Create(
 	if err != nil {
 		return nil, err
 	}
-	out := &sealedSink{SnapshotSink: sink, chunks: newChunks(s.aead, index, term), buf: make([]byte, 0, sealChunk)}
+	out := &sealedSink{
+		SnapshotSink: sink, chunks: newChunks(s.aead, index, term), buf: make([]byte, 0, sealChunk),
+		file: filepath.Join(s.path, sink.ID()+".tmp", "state.bin"),
+	}
 	rand.Read(out.chunks.nonce[:sealPrefix]) // never fails
 	if _, err := sink.Write(append([]byte(sealMagic), out.chunks.nonce[:sealPrefix]...)); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
@@ -124,8 +128,9 @@ func (c *chunks) next(last bool) []byte {
 type sealedSink struct {
 	raft.SnapshotSink
 	chunks
-	buf []byte // plain text of the current chunk
-	out []byte
+	buf  []byte // plain text of the current chunk
+	out  []byte
+	file string // that raft writes to
 }
 
 func (s *sealedSink) Write(p []byte) (int, error) {
@@ -147,7 +152,22 @@ func (s *sealedSink) flush(last bool) error {
 	s.out = s.aead.Seal(s.out[:0], s.next(last), s.buf, s.about)
 	s.buf = s.buf[:0]
 	_, err := s.SnapshotSink.Write(s.out)
+	if s.number%syncEvery == 0 {
+		s.sync()
+	}
 	return err
+}
+
+// syncEvery is after how many chunks a snapshot is written to the disk. Syncs of the log wait for that, so it must
+// not happen for the whole snapshot at once.
+const syncEvery = 64
+
+// sync ignores errors, as raft syncs the file again when it closes it, by a descriptor that still reports them.
+func (s *sealedSink) sync() {
+	if f, err := os.Open(s.file); err == nil {
+		_ = f.Sync()
+		f.Close()
+	}
 }
 
 func (s *sealedSink) Close() error {
