@@ -34,14 +34,14 @@ func (r *Runtime) Start(ctx context.Context, t *task.Task) (task.Observed, error
 			return o, err // an ended task is never restarted
 		}
 	}
-	err = r.docker.ContainerStart(ctx, id, container.StartOptions{})
+	err = r.startContainer(ctx, id)
 	if absent(err) {
 		// A cached network has been removed.
 		r.forgetNetworks()
 		if _, err := r.ensureNetworks(ctx, t); err != nil {
 			return task.Observed{}, fmt.Errorf("cannot start task %q: %w", t.ID, err)
 		}
-		err = r.docker.ContainerStart(ctx, id, container.StartOptions{})
+		err = r.startContainer(ctx, id)
 	}
 	if err != nil {
 		return task.Observed{}, fmt.Errorf("cannot start task %q: %w", t.ID, networkError(r.plain(err)))

@@ -48,6 +48,7 @@ type Runtime struct {
 	files  *taskfiles.Dir
 	log    *slog.Logger
 	busy   locks.Set // by "image NAME", "network STACK/NAME", "volume STACK/NAME" and "task ID"
+	starts turns
 
 	mu       sync.Mutex
 	images   map[string]declared     // seen on this node, by name and by id
@@ -75,7 +76,7 @@ func New(cfg Config) (*Runtime, error) {
 		cfg.Logger = slog.Default()
 	}
 	return &Runtime{
-		cfg: cfg, docker: c, files: files, log: cfg.Logger,
+		cfg: cfg, docker: c, files: files, log: cfg.Logger, starts: newTurns(),
 		images: map[string]declared{}, networks: map[string]knownNetwork{}, using: map[string]int{},
 	}, nil
 }
