@@ -56,8 +56,10 @@ bench-cluster: build ## a cluster of three hosts beside Docker Swarm on the same
 bench-network: build ## the data plane beside HAProxy and nginx (apt-get install haproxy nginx wrk), and on three hosts; needs root and Docker
 	go run ./cmd/bench -network -orch bin/orch
 
+full-scale := -nodes 5000 -tasks 1000000 -only one,square,many,tenth,hundredth,networks,plan
+
 bench-scale: build ## one engine with many simulated nodes and tasks: NODES=1000 TASKS=10000; FULL=1: a million
-	go run ./cmd/bench -scale $(if $(FULL),-nodes 5000 -tasks 1000000,\
+	go run ./cmd/bench -scale $(if $(FULL),$(full-scale),\
 		-nodes $(or $(NODES),1000) -tasks $(or $(TASKS),10000))
 
 soak: build ## three engines with 100,000 simulated tasks that crash, roll out and fail over: MINUTES=10

@@ -5,7 +5,8 @@
 //	bench [-orch bin/orch] [-rounds 5] [-only eval,start,rollouts,idle,heal,update]
 //	bench -cluster [-orch bin/orch] [-rounds 3] [-only bare,swarm,orch]
 //	bench -network [-orch bin/orch] [-rounds 3] [-only proxy,idle,start,convergence]
-//	bench -scale [-nodes 1000] [-tasks 10000] [-only one,square,many,networks,plan,soak] [-profile FOLDER]
+//	bench -scale [-nodes 1000] [-tasks 10000] [-only one,square,many,networks,tenth,hundredth,plan,soak]
+//	             [-profile FOLDER]
 //
 // The second form is `make bench-cluster`, see package cluster; the third is
 // `make bench-network`, see package network; the last is `make bench-scale`, see package scale.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"orch/cmd/internal/hosts"
+	"orch/engine/wake"
 )
 
 // bare measures twelve parallel `docker run -d`, four per host: on Docker's default
@@ -32,6 +33,10 @@ func bare(ctx context.Context, w *world, rounds int, t *table) error {
 				return err
 			}
 			t.add(name, crash, took)
+			if took, err = updateBare(ctx, w, network); err != nil {
+				return err
+			}
+			t.add(name, update, took)
 			if err := removeAll(ctx, w); err != nil {
 				return err
 			}
@@ -64,16 +69,45 @@ func replaceBare(ctx context.Context, w *world, network string) (time.Duration, 
 	if len(all) == 0 {
 		return 0, cmp.Or(err, errors.New("no container runs"))
 	}
+	started := time.Now()
+	err = w.ask(ctx, all[0].on, http.MethodPost, "/containers/"+all[0].ID+"/kill", nil, nil)
+	if err == nil {
+		err = startBare(ctx, w, all[0].on, network, image1)
+	}
+	return time.Since(started), err
+}
+
+func startBare(ctx context.Context, w *world, h *hosts.Host, network, image string) error {
 	var next container
-	post := func(path string, body, answer any) {
-		if err == nil {
-			err = w.ask(ctx, all[0].on, http.MethodPost, "/containers/"+path, body, answer)
-		}
+	config := map[string]any{"Image": image, "HostConfig": map[string]string{"NetworkMode": network}}
+	if err := w.ask(ctx, h, http.MethodPost, "/containers/create", config, &next); err != nil {
+		return err
+	}
+	return w.ask(ctx, h, http.MethodPost, "/containers/"+next.ID+"/start", nil, nil)
+}
+
+// updateBare replaces all containers by Docker's API, two at a time: the least that a rolling update takes. The old
+// ones stop after the monitor's 0.1 s, while the next batch starts.
+func updateBare(ctx context.Context, w *world, network string) (time.Duration, error) {
+	all, err := w.running(ctx, w.Hosts)
+	if err != nil {
+		return 0, err
 	}
 	started := time.Now()
-	post(all[0].ID+"/kill", nil, nil)
-	post("create", map[string]any{"Image": image1, "HostConfig": map[string]string{"NetworkMode": network}}, &next)
-	post(next.ID+"/start", nil, nil)
+	var stops errgroup.Group
+	for i := 0; i < len(all)/2 && err == nil; i++ {
+		batch := []container{all[i], all[i+len(all)/2]} // on different hosts
+		var starts errgroup.Group
+		for _, old := range batch {
+			starts.Go(func() error { return startBare(ctx, w, old.on, network, image2) })
+		}
+		err = starts.Wait()
+		wake.Sleep(ctx, 100*time.Millisecond)
+		for _, old := range batch {
+			stops.Go(func() error { return w.ask(ctx, old.on, http.MethodPost, "/containers/"+old.ID+"/stop", nil, nil) })
+		}
+	}
+	err = errors.Join(err, stops.Wait())
 	return time.Since(started), err
 }
 

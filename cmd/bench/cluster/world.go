@@ -1,19 +1,25 @@
 package cluster
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os/exec"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"orch/cmd/internal/hosts"
+	"orch/engine/wake"
 )
 
 // world has the hosts and clients of their Docker daemons.
@@ -47,31 +53,41 @@ func (w *world) but(out int) []*hosts.Host {
 // ask sends a request to a host's Docker, and decodes the response into answer
 // unless that is nil.
 func (w *world) ask(ctx context.Context, h *hosts.Host, method, path string, body, answer any) error {
+	content, err := w.request(ctx, h, method, path, body)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	if answer == nil {
+		return nil
+	}
+	return json.NewDecoder(content).Decode(answer)
+}
+
+// request sends a request to a host's Docker, and returns the body of the response.
+func (w *world) request(ctx context.Context, h *hosts.Host, method, path string, body any) (io.ReadCloser, error) {
 	var content bytes.Buffer
 	if body != nil {
 		if err := json.NewEncoder(&content).Encode(body); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	r, err := http.NewRequestWithContext(ctx, method, "http://docker"+path, &content)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.Header.Set("Content-Type", "application/json")
 	a, err := w.clients[h].Do(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer a.Body.Close()
 	if a.StatusCode >= 300 {
+		defer a.Body.Close()
 		var failure struct{ Message string }
 		_ = json.NewDecoder(a.Body).Decode(&failure)
-		return fmt.Errorf("%s %s: %s: %s", method, path, a.Status, failure.Message)
+		return nil, fmt.Errorf("%s %s: %s: %s", method, path, a.Status, failure.Message)
 	}
-	if answer == nil {
-		return nil
-	}
-	return json.NewDecoder(a.Body).Decode(answer)
+	return a.Body, nil
 }
 
 // container is a running one.
@@ -103,20 +119,42 @@ func (w *world) running(ctx context.Context, on []*hosts.Host) ([]container, err
 	return ours, nil
 }
 
-// until polls the containers of some hosts every 20 ms until good returns true, for
-// at most two minutes.
+// until waits until good returns true for the containers of some hosts, for at most two minutes. It lists them after
+// Docker's events, as polling would take the CPU time that it measures.
 func (w *world) until(ctx context.Context, on []*hosts.Host, what string, good func([]container) bool) error {
-	last := 0
-	err := poll(ctx, 2*time.Minute, 20*time.Millisecond, func(ctx context.Context) (bool, error) {
-		now, err := w.running(ctx, on)
-		last = len(now)
-		return err == nil && good(now), err
-	})
-	if err != nil {
-		return fmt.Errorf("%s: %w; %d run", what, err, last)
+	var followers sync.WaitGroup
+	defer followers.Wait()
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	var changed wake.Signal
+	for _, h := range on {
+		events, err := w.request(ctx, h, http.MethodGet, "/events?filters="+url.QueryEscape(startsAndEnds), nil)
+		if err != nil {
+			return err
+		}
+		followers.Go(func() {
+			defer events.Close()
+			for lines := bufio.NewScanner(events); lines.Scan(); {
+				changed.Set()
+			}
+		})
 	}
-	return nil
+	for {
+		now, err := w.running(ctx, on)
+		if err == nil && good(now) {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%s: %w; %d run", what, cmp.Or(err, ctx.Err()), len(now))
+		case <-changed.C():
+			wake.Sleep(ctx, 10*time.Millisecond) // Docker's list follows its events
+		case <-time.After(250 * time.Millisecond):
+		}
+	}
 }
+
+const startsAndEnds = `{"event": ["start", "die", "stop"]}`
 
 // poll calls try until it returns true. After the limit it returns the last error.
 func poll(ctx context.Context, limit, every time.Duration, try func(context.Context) (bool, error)) error {

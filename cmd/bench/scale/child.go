@@ -105,6 +105,15 @@ func (c *Child) Released(stack string, done *bool) error {
 	return nil
 }
 
+// Snapshot writes a snapshot.
+func (c *Child) Snapshot(bool, *bool) error { return c.engine.Snapshot() }
+
+// Tasks returns the number of tasks in the state, also those that have ended.
+func (c *Child) Tasks(_ bool, n *int) error {
+	_, *n = c.engine.View().Size()
+	return nil
+}
+
 // CPU returns the CPU time that the process has used. It starts a CPU profile in a file, unless that is "".
 func (c *Child) CPU(profile string, used *time.Duration) error {
 	var u syscall.Rusage

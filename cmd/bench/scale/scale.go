@@ -21,12 +21,14 @@ import (
 // Config is the size of the cluster, and what to measure.
 type Config struct {
 	Nodes, Tasks int
-	Only         string // comma-separated parts: one, square, many, networks, plan, soak; empty: all but the last
+	Only         string // comma-separated parts: shapes, plan or soak; empty: usualParts
 	Minutes      int    // of the soak
 	Orch         string // the binary, to measure commands
 	Profile      string // folder for profiles of the engine; empty: none
 	Out          io.Writer
 }
+
+const usualParts = "one,square,many,networks,plan"
 
 // result is what a shape took.
 type result struct {
@@ -38,6 +40,7 @@ type result struct {
 	ps         time.Duration // of `orch ps`, the whole command
 	lag        time.Duration // from a crash until the next task is assigned
 	updates    int           // of the endpoint table that nodes get for a crash
+	writes     writes        // around a snapshot
 	restart    time.Duration // until the engine leads again after it was killed
 	resync     time.Duration // its CPU time from then until all nodes have their tables
 	endpoints  int           // in these, for each node
@@ -49,17 +52,18 @@ func Run(ctx context.Context, c Config) (err error) {
 		return errors.New("it takes at least 1 node and 100 tasks")
 	}
 	var all []result
-	for name := range strings.SplitSeq(cmp.Or(c.Only, "one,square,many,networks,plan"), ",") {
-		switch s, known := shapes(c.Tasks)[name]; {
+	for name := range strings.SplitSeq(cmp.Or(c.Only, usualParts), ",") {
+		switch s, known := shapes(c.Nodes, c.Tasks)[name]; {
 		case known:
 			cluster := c.newCluster(ctx, name, 1)
+			cluster.Nodes = s.Nodes
 			all, err = append(all, cluster.measure(s)), cluster.close()
 		case name == "plan":
 			err = c.newCluster(ctx, name, 1).plan()
 		case name == "soak":
 			err = c.newCluster(ctx, name, 3).soak()
 		default:
-			err = errors.New("no such part: use one, square, many, networks, plan or soak")
+			err = errors.New("no such part: use one, square, many, networks, tenth, hundredth, plan or soak")
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -112,6 +116,7 @@ func (c *cluster) measure(s shape) result {
 	if n := c.seen(false).Touched; n > 0 {
 		c.check(fmt.Errorf("%d tasks were started or stopped after the engine's restart", n))
 	}
+	r.writes = c.snapshot(e) // last, as it would spare the restart its replay of the log
 	return r
 }
 
@@ -129,7 +134,8 @@ func (c Config) print(all []result) error {
 		fmt.Fprintln(w)
 	}
 	speed := func(r result) float64 { return float64(r.tasks()) / r.cpu.Seconds() }
-	row(fmt.Sprintf("SERVICES x REPLICAS ON %d NODES", c.Nodes), "%s", func(r result) any { return r.shape })
+	row("SERVICES x REPLICAS", "%s", func(r result) any { return r.shape })
+	row("nodes", "%d", func(r result) any { return r.Nodes })
 	row("all ready after", "%s", func(r result) any { return seconds(r.took) })
 	row("CPU time until then", "%s", func(r result) any { return seconds(r.cpu) })
 	row("tasks per CPU second", "%.0f", func(r result) any { return speed(r) })
@@ -146,6 +152,8 @@ func (c Config) print(all []result) error {
 	})
 	row("crash to next assignment", "%v", func(r result) any { return r.lag.Round(time.Millisecond) })
 	row("table updates per crash", "%d", func(r result) any { return r.updates })
+	row("slowest write without a snapshot", "%v", func(r result) any { return r.writes.calm.Round(time.Millisecond) })
+	row("slowest write during one", "%v", func(r result) any { return r.writes.during.Round(time.Millisecond) })
 	row("restart of the engine", "%s", func(r result) any { return seconds(r.restart) })
 	row("CPU time to resync all nodes", "%s", func(r result) any { return seconds(r.resync) })
 	row("endpoints per node", "%d", func(r result) any { return r.endpoints })

@@ -15,7 +15,7 @@ const stackName = "scale"
 
 // shape is how tasks are spread over services and networks. Without networks, they are processes without ports, so the
 // endpoint table is empty. With networks, they are containers, and the first service publishes its port on all nodes.
-type shape struct{ Services, Replicas, Networks int }
+type shape struct{ Nodes, Services, Replicas, Networks int }
 
 func (s shape) String() string {
 	if s.Networks > 0 {
@@ -26,12 +26,14 @@ func (s shape) String() string {
 
 func (s shape) tasks() int { return s.Services * s.Replicas }
 
-// shapes returns the shapes of n tasks, by name.
-func shapes(n int) map[string]shape {
+// shapes returns the shapes of n tasks on nodes, by name. Two are smaller, to show how the cost of a task grows.
+func shapes(nodes, n int) map[string]shape {
 	root, networked := int(math.Sqrt(float64(n))), min(n, 100_000) // the default pool has about 1,000 subnets
+	fewer := min(nodes, 1000)
 	return map[string]shape{
-		"one": {1, n, 0}, "square": {root, n / root, 0}, "many": {n / 10, 10, 0},
-		"networks": {networked / 10, 10, networked / 100},
+		"one": {nodes, 1, n, 0}, "square": {nodes, root, n / root, 0}, "many": {nodes, n / 10, 10, 0},
+		"networks": {nodes, networked / 10, 10, networked / 100},
+		"tenth":    {fewer, 1, n / 10, 0}, "hundredth": {fewer, 1, n / 100, 0},
 	}
 }
 

@@ -24,7 +24,7 @@ stack("rolled", services = [
 // fails if a rollout does, or if tasks are touched that haven't crashed.
 func (c *cluster) soak() error {
 	c.join()
-	c.deploy(c.leader(), shapes(c.Tasks)["networks"].request())
+	c.deploy(c.leader(), shapes(c.Nodes, c.Tasks)["networks"].request())
 	c.deploy(c.leader(), c.playbook(rolled, 0))
 	wake.Sleep(c.ctx, 10*time.Second) // tasks that crash earlier are restarted with a delay
 	c.seen(true)
@@ -35,9 +35,10 @@ func (c *cluster) soak() error {
 			call[bool](c, c.agents, "Crash", 5)
 		}
 	})
-	const format = "%-6v  %-10v  %-10v  %-8v  %-7v  %-8v  %-10v  %-8v  %-7v  %v\n"
+	const format = "%-6v  %-10v  %-10v  %-8v  %-7v  %-8v  %-10v  %-8v  %-7v  %-7v  %-7v  %v\n"
 	fmt.Fprintf(c.Out, format, "MINUTE", "NEXT WRITE",
-		"NODES BACK", "ROLLOUTS", "RESTART", "REPLACED", "MEDIAN LAG", "LONGEST", "TOUCHED", "HEAP")
+		"NODES BACK", "ROLLOUTS", "RESTART", "REPLACED", "MEDIAN LAG", "LONGEST", "TOUCHED", "HEAP", "TASKS",
+		"HEAP PER TASK")
 	touched := 0
 	for minute := 1; minute <= c.Minutes; minute++ {
 		began, old := time.Now(), c.leader()
@@ -51,13 +52,14 @@ func (c *cluster) soak() error {
 		rollouts := time.Since(began)
 		wake.Sleep(c.ctx, time.Minute-rollouts)
 		heap, seen := c.heap(e, "leader"), c.seen(true)
+		tasks := call[int](c, e.process, "Tasks", true)
 		if c.ctx.Err() != nil {
 			break
 		}
 		touched += seen.Touched
 		fmt.Fprintf(c.Out, format, minute, seconds(write), seconds(back), seconds(rollouts), seconds(restart),
 			len(seen.Lags), seconds(percentile(seen.Lags, 50)), seconds(percentile(seen.Lags, 100)), seen.Touched,
-			fmt.Sprintf("%.0f MB", heap/1e6))
+			fmt.Sprintf("%.0f MB", heap/1e6), tasks, fmt.Sprintf("%.1f KB", heap/float64(tasks)/1e3))
 	}
 	if touched > 0 {
 		c.check(errors.New("tasks were started or stopped although they had not crashed"))
