@@ -19,14 +19,15 @@ type growth struct {
 	due   wake.Signal
 }
 
-// A log that grows by less than calmGrowth bytes in calmFor is calm.
+// A log that grows by less than calmGrowth bytes in calmFor is calm. During a release it has to stay so for
+// calmInRelease, as it also rests while a large pass is being planned.
 const (
-	calmFor    = 2 * time.Second
-	calmGrowth = 1 << 20
+	calmFor       = 2 * time.Second
+	calmInRelease = 10 * time.Second
+	calmGrowth    = 1 << 20
 )
 
-// compact writes a snapshot whenever the log has grown by leastReplay, until the store is closed. As its cost grows
-// with the state, it waits until the log is calm, or as large as the snapshot would be.
+// compact writes a snapshot whenever the log has grown by leastReplay, until the store is closed.
 func (s *Store) compact() {
 	for {
 		select {
@@ -34,16 +35,28 @@ func (s *Store) compact() {
 			return
 		case <-s.growth.due.C():
 		}
-		before := s.growth.bytes.Load()
-		select {
-		case <-s.resign.end:
-			return
-		case <-time.After(calmFor):
-		}
-		_, tasks := s.View().Size()
-		now := s.growth.bytes.Load()
-		if now > leastReplay && s.Replayed() && (now-before < calmGrowth || now > int64(tasks*bytesPerTask)) {
-			_ = s.Snapshot() // raft logs it, and tries again by itself
+		var calm time.Duration
+		for before := s.growth.bytes.Load(); before > leastReplay; before = s.growth.bytes.Load() {
+			select {
+			case <-s.resign.end:
+				return
+			case <-time.After(calmFor):
+			}
+			grown, v := s.growth.bytes.Load(), s.View()
+			if calm += calmFor; grown-before >= calmGrowth {
+				calm = 0
+			}
+			if _, tasks := v.Size(); s.Replayed() && snapshotDue(grown, tasks, calm, len(v.OpenReleases()) > 0) {
+				_ = s.Snapshot() // raft logs it, and tries again by itself
+				break
+			}
 		}
 	}
+}
+
+// snapshotDue reports whether to write a snapshot after the log has grown by some bytes. As its cost grows with the
+// state, it waits until the log is calm, or as large as the snapshot would be.
+func snapshotDue(grown int64, tasks int, calm time.Duration, releasing bool) bool {
+	return grown > leastReplay &&
+		(grown > int64(tasks)*bytesPerTask || calm >= calmInRelease || calm >= calmFor && !releasing)
 }
