@@ -75,15 +75,46 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	defer work.Wait()
 	work.Go(func() { d.reports.run(ctx, d.Store) })
 	work.Go(func() { d.supervise(ctx) })
+	var b backlog
 	for {
+		if len(b.changes) == 0 && !b.missed {
+			select {
+			case <-ctx.Done():
+			case <-w.Wake():
+			case <-d.due.C():
+			}
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		b.take(w)
+		b = collect(ctx, w, min(time.Duration(d.round(f, b.changes, b.missed))*perSession, mostPause))
+	}
+}
+
+// backlog is the changes for the next round.
+type backlog struct {
+	changes []state.Change
+	missed  bool
+}
+
+func (b *backlog) take(w Watcher) {
+	more, missed := w.Take()
+	b.changes, b.missed = append(b.changes, more...), b.missed || missed
+}
+
+// collect returns the changes during a pause. Left to the watcher, those of a large deploy would overflow it, and all
+// nodes would get everything again.
+func collect(ctx context.Context, w Watcher, pause time.Duration) (b backlog) {
+	for over := time.After(pause); ; {
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return b
+		case <-over:
+			return b
 		case <-w.Wake():
-		case <-d.due.C():
+			b.take(w)
 		}
-		changes, missed := w.Take()
-		wake.Sleep(ctx, min(time.Duration(d.round(f, changes, missed))*perSession, mostPause))
 	}
 }
 
