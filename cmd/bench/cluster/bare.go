@@ -104,7 +104,8 @@ func updateBare(ctx context.Context, w *world, network string) (time.Duration, e
 		err = starts.Wait()
 		wake.Sleep(ctx, 100*time.Millisecond)
 		for _, old := range batch {
-			stops.Go(func() error { return w.ask(ctx, old.on, http.MethodPost, "/containers/"+old.ID+"/stop", nil, nil) })
+			path := "/containers/" + old.ID + "/stop"
+			stops.Go(func() error { return w.ask(ctx, old.on, http.MethodPost, path, nil, nil) })
 		}
 	}
 	err = errors.Join(err, stops.Wait())
