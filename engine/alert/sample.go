@@ -30,12 +30,7 @@ func Sample(
 	if a.When == "" {
 		return ask(rollout.ProbeOf{Probe: a.Check, Service: svc.Id, Tasks: serving})
 	}
-	begin := &api.Op{Kind: api.OpBegin, Slots: serving}
-	for _, slot := range v.SlotsOf(svc.Id) {
-		if state.Declared(slot) {
-			begin.Replicas++
-		}
-	}
+	begin := &api.Op{Kind: api.OpBegin, Slots: serving, Replicas: int32(v.Declared(svc.Id))}
 	release := v.Release(svc.Stack, svc.Release)
 	q := rollout.Question{
 		Alert: true, Rollout: &api.Rollout{ServiceId: svc.Id, Policy: &api.RolloutPolicy{Strategy: a.When}},

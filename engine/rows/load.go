@@ -8,8 +8,8 @@ import (
 )
 
 // Load returns a DB with the rows of a source, or the source's first error, or one if it has an id twice. That is
-// faster than a transaction, most of all in the order of ids: chunks are decoded on all cores while their rows are
-// inserted, and indexes are filled last, in the order of their keys.
+// faster than a transaction, most of all in the order of ids: chunks are decoded on several cores while their rows
+// are inserted, and indexes are filled last, in the order of their keys.
 func (s *Schema) Load(from Source) (*DB, error) {
 	l := &loader{s.Empty(), &owner{ascending: true}, map[*Index]map[string][]string{}, map[*Count]map[string]int{}}
 	for b := range from.batches() {

@@ -58,7 +58,7 @@ func (p *pacer) await(to raft.ServerID, q *raft.AppendEntriesRequest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	pause := min(wake.Aligned(every), every-time.Since(p.sent[l]))
-	if !p.sent[l].IsZero() && pause > 0 && time.Since(p.busy) >= idleAfter*p.timeout {
+	if pause > 0 && time.Since(p.busy) >= idleAfter*p.timeout {
 		if p.urgent == nil {
 			p.urgent = make(chan struct{})
 		}
