@@ -15,6 +15,9 @@ var TypedCommand = regexp.MustCompile("(?m)`(orch [^`]*)`|^\\w*\\$ (orch [^#\n]*
 // Optional matches the optional parts of such a command: [N], and all but the first of several alternatives.
 var Optional = regexp.MustCompile(` \[.*\]| \\\| \w+`)
 
+// commandTable matches the head of a table of commands.
+var commandTable = regexp.MustCompile(`(?m)^\| (Task \| Command|do \| with) \|$`)
+
 // Manual is the text of the README and of the manual's pages.
 type Manual string
 
@@ -87,11 +90,11 @@ func (r Manual) Block(t *testing.T, with string) string {
 func (r Manual) Commands(t *testing.T, section string) (all []string) {
 	t.Helper()
 	_, text, ok := strings.Cut(string(r), "\n"+section+"\n")
-	_, text, table := strings.Cut(text, "| do | with |\n")
-	if !ok || !table {
+	head := commandTable.FindStringIndex(text)
+	if !ok || head == nil {
 		t.Fatalf("the README has no section %q with a table", section)
 	}
-	text, _, _ = strings.Cut(text, "\n\n")
+	text, _, _ = strings.Cut(text[head[1]:], "\n\n")
 	for _, m := range TypedCommand.FindAllStringSubmatch(text, -1) {
 		all = append(all, m[1]+m[2])
 	}
