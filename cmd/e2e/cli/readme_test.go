@@ -116,7 +116,7 @@ func TestReadme(t *testing.T) {
 	r.write("readme_test.star", simulated)
 	r.write("token.txt", "one")
 	r.write("new.txt", "two")
-	r.Walk(t, sights, r.types, "## A tour", "# Operations", "# Playbooks", "# Releases and rollouts", "## Secrets")
+	r.Walk(t, sights, r.types, "## A tour", "# Operations", "# Playbooks", "# Releases and rollouts", "# Secrets")
 }
 
 // reader runs what the README shows.
