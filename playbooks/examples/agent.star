@@ -1,4 +1,4 @@
-"""An agent with one task on every node, and a job that runs every night.
+"""A task on every node, and a job that runs every night.
 
     orch run -d playbooks/examples/agent.star
     curl http://127.0.0.1:9100/metrics    # on any node: its own metrics

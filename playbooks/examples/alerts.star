@@ -1,4 +1,7 @@
-"""A service that watches itself, and reports to a chat."""
+"""A service that watches itself, and reports to a chat.
+
+Replace the image and the URL of the probe with your own, and set CHAT_URL to the chat's webhook when you deploy it.
+"""
 
 def unwell(r):
     """Returns what is wrong with the service, or None."""

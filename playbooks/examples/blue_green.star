@@ -1,4 +1,4 @@
-"""The new version starts beside the old one, and gets all requests at once when you promote it.
+"""Blue-green deployment: switch all traffic when you promote.
 
     orch run -d playbooks/examples/blue_green.star                       # then open http://127.0.0.1:8082
     orch run -d playbooks/examples/blue_green.star --set version=1.31    # waits for a promotion

@@ -1,4 +1,4 @@
-"""A new version is tried by a few tasks first, and judged by the requests that they serve.
+"""Canary deployment: try a new version on a few tasks first.
 
     orch run -d playbooks/examples/canary.star                       # then open http://127.0.0.1:8081
     orch run -d playbooks/examples/canary.star --set version=1.31    # tries 1.31 with one task first

@@ -1,4 +1,4 @@
-"""A shop for each customer, all from this playbook. Each instance is a stack of its own.
+"""One stack for each customer, all from one playbook.
 
     orch run -d playbooks/examples/instances.star --set customer=acme --set publish=8091
     orch run -d playbooks/examples/instances.star --set customer=globex --set publish=8092 --set verbose=true

@@ -23,38 +23,74 @@ var starter string
 var notInNames = lazyregexp.New(`[^a-z0-9]+`)
 
 func newCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "new FILE", Short: "Write a commented playbook to start from",
-		Args: cli.Exactly("a file, such as web.star"),
+	var example string
+	var list bool
+	cmd := &cobra.Command{
+		Use: "new FILE", Short: "Write a playbook to start from, or an example",
 		Long: `Write a playbook with one small service that runs on any host, and comments on
-what to change. The stack is named after the file. An existing file is not
-overwritten.`,
-		Example: "  orch new web.star\n  orch run web.star",
+what to change. The stack is named after the file.
+
+With --example, the argument is a folder, which is created if needed; the
+default is the current one. orch writes the example's playbook into it, with its
+test and all other files that it needs. --list lists the examples.
+
+An existing file is never overwritten.`,
+		Example: "  orch new web.star\n  orch run web.star\n  orch new --list\n  orch new --example tick monitoring",
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case list && cmd.Flags().Changed("example"):
+				return cli.Exit(2, "orch: use either --list or --example")
+			case list:
+				return cli.Exactly()(cmd, args)
+			case cmd.Flags().Changed("example"):
+				return cli.UpTo(1)(cmd, args)
+			}
+			return cli.Exactly("a file, such as web.star")(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path := args[0]
-			if filepath.Ext(path) != ".star" {
-				path += ".star"
+			switch {
+			case list:
+				return listExamples(cmd)
+			case cmd.Flags().Changed("example"):
+				return writeExample(cmd, example, filepath.Clean(strings.Join(args, "")))
 			}
-			name := strings.ToLower(strings.TrimSuffix(filepath.Base(path), ".star"))
-			if name = strings.Trim(notInNames.ReplaceAllString(name, "-"), "-"); name == "" {
-				return cli.Exit(2, fmt.Sprintf("orch: %q gives the stack no name: use letters or digits", args[0]))
-			}
-			f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
-			if errors.Is(err, os.ErrExist) {
-				return fmt.Errorf("%s exists already: choose another name", path)
-			}
-			if err != nil {
-				return fmt.Errorf("cannot write the playbook: %w", err)
-			}
-			text := strings.NewReplacer("NAME", name, "FILE", path).Replace(starter)
-			if _, err := f.WriteString(text); err != nil {
-				return errors.Join(fmt.Errorf("cannot write the playbook: %w", err), f.Close())
-			}
-			if err := f.Close(); err != nil {
-				return fmt.Errorf("cannot write the playbook: %w", err)
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Wrote %s: `orch run %s` deploys it.\n", path, path)
-			return nil
+			return writeStarter(cmd, args[0])
 		},
 	}
+	cmd.Flags().StringVar(&example, "example", "", "write the example with this `name` into a folder")
+	cmd.Flags().BoolVar(&list, "list", false, "list the examples")
+	return cmd
+}
+
+// writeStarter writes the starter playbook to a file, whose name may lack .star.
+func writeStarter(cmd *cobra.Command, file string) error {
+	path := file
+	if filepath.Ext(path) != ".star" {
+		path += ".star"
+	}
+	name := strings.ToLower(strings.TrimSuffix(filepath.Base(path), ".star"))
+	if name = strings.Trim(notInNames.ReplaceAllString(name, "-"), "-"); name == "" {
+		return cli.Exit(2, fmt.Sprintf("orch: %q gives the stack no name: use letters or digits", file))
+	}
+	err := createFile(path, strings.NewReplacer("NAME", name, "FILE", path).Replace(starter))
+	if errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("%s exists already: choose another name", path)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write the playbook: %w", err)
+	}
+	return cli.Report(cmd, nil, "Wrote %s: `orch run %s` deploys it.", path, path)
+}
+
+// createFile writes a file that doesn't exist yet. After an error, no part of it is left.
+func createFile(path, text string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
 }
