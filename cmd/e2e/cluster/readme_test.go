@@ -65,5 +65,5 @@ func TestReadmeHosts(t *testing.T) {
 		if code := cmd.ProcessState.ExitCode(); code != want.Code || !regexp.MustCompile(want.Shows).Match(out) {
 			t.Errorf("`%s` ends with code %d, want %d, and has to show %s:\n%s", line, code, want.Code, want.Shows, out)
 		}
-	}, "## Maintain it")
+	}, "## Managing nodes")
 }
