@@ -237,7 +237,7 @@ func halted(v state.View, r *api.Release) string {
 	var all []string
 	for _, svc := range v.ServicesOf(r.Stack) {
 		if ro := v.Rollout(svc.RolloutId); ro.GetRelease() == r.Number && state.Halted(ro) {
-			all = append(all, fmt.Sprintf("%s is %s: %s", svc.Name, ro.Outcome, phrase.Reason(ro)))
+			all = append(all, fmt.Sprintf("%s %s: %s", svc.Name, phrase.Outcome(ro.Outcome), phrase.Reason(ro)))
 		}
 	}
 	return strings.Join(all, "; ")

@@ -215,7 +215,7 @@ func (w *writer) signalRollout(s *api.SignalRollout) error {
 	cannot := func(why string) error {
 		return refuse(Invalid, "cannot %s the rollout of %q: %s", s.Signal, svc.Id, why)
 	}
-	notNow := func() error { return cannot("it is " + nonEmpty(old.Outcome, "under way")) }
+	notNow := func() error { return cannot("it " + phrase.Outcome(old.Outcome)) }
 	rel := w.Release(svc.Stack, old.Release)
 	switch s.Signal {
 	case api.SignalPause:
@@ -315,8 +315,8 @@ func (w *writer) resumeRelease(rel *api.Release, svc *api.Service) {
 func (w *writer) promote(svc *api.Service, r *api.Rollout, s *api.SignalRollout) error {
 	n := len(r.Journal)
 	if r.Outcome != "" || n == 0 || r.Journal[n-1].EndedAt != nil || r.Journal[n-1].Kind != api.OpWaitSignal {
-		return refuse(Invalid, "the rollout of %q doesn't wait for %q: it is %s",
-			svc.Id, s.Signal, nonEmpty(r.Outcome, "under way"))
+		return refuse(Invalid, "the rollout of %q doesn't wait for %q: it %s", svc.Id, s.Signal,
+			phrase.Outcome(r.Outcome))
 	}
 	op := proto.CloneOf(r.Journal[n-1])
 	if op.Text != s.Signal {
@@ -331,13 +331,6 @@ func (w *writer) promote(svc *api.Service, r *api.Rollout, s *api.SignalRollout)
 // Halted reports whether a rollout waits for an operator; nil does not.
 func Halted(r *api.Rollout) bool {
 	return r.GetOutcome() == api.OutcomePaused || r.GetOutcome() == api.OutcomeNeedsOperator
-}
-
-func nonEmpty(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
 }
 
 func itoa(n uint64) string { return strconv.FormatUint(n, 10) }

@@ -183,7 +183,7 @@ func TestRefusals(t *testing.T) {
 			&api.Command{Kind: &api.Command_SignalRollout{
 				SignalRollout: &api.SignalRollout{ServiceId: "app/web", Signal: "resume"},
 			}},
-			state.Invalid, `cannot resume the rollout of "app/web": it is under way`,
+			state.Invalid, `cannot resume the rollout of "app/web": it is in progress`,
 		},
 		"bad action": {
 			&api.Command{Kind: &api.Command_SetStack{SetStack: &api.SetStack{Name: "app", Action: "x"}}},

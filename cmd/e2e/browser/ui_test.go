@@ -121,7 +121,7 @@ stack("shop", services = [web])`)
 
 	p.open(p.url + "/service/shop/web")
 	p.use("#replicas", "e.value = 4; e.form.requestSubmit()")
-	p.shows("Service shop/web is to have 4 tasks.")
+	p.shows("Scaling shop/web to 4 replicas.")
 	p.shows("web.4")
 	p.open(p.url + "/what-if?stack=shop&name=tag&value=v3")
 	p.shows("wait_signal promote")

@@ -13,9 +13,9 @@ var routeSights = map[string]e2e.Sight{
 	"orch route ls":                               {Shows: `www.shop.example.com +/ +redirected to shop.example.com`},
 	"orch route inspect shop.example.com":         {Shows: `"state": "failing"`},
 	"orch route check shop.example.com":           {Shows: `shop.example.com .*DNS +WRONG`, Code: 1},
-	"orch route retry shop.example.com":           {Shows: `is requested again`},
+	"orch route retry shop.example.com":           {Shows: `Requesting the certificate`},
 	"orch route renew shop.example.com":           {Shows: `is failing: .orch route ls. says why`, Code: 1},
-	"orch route root":                             {Shows: `no CA for host names yet`, Code: 1},
+	"orch route root":                             {Shows: `no CA for hostnames yet`, Code: 1},
 	"orch route settings":                         {Shows: `https port +\d+`},
 	"orch route settings --email ops@example.com": {Shows: `e-mail +ops@example.com`},
 }

@@ -75,7 +75,7 @@ func TestARotationReturnsWithoutItsCommand(t *testing.T) {
 	bothUseTheCurrentValue(c)
 	watch := c.Command("secret", "watch", "token")
 	out, _ := watch.CombinedOutput()
-	e2e.Says(t, string(out), "Secret token has its earlier value again", "release 2 of stack b was rolled back")
+	e2e.Says(t, string(out), "Secret token is back to its previous value", "release 2 of stack b was rolled back")
 	if code := watch.ProcessState.ExitCode(); code != 1 {
 		t.Errorf("the exit code is %d, want 1", code)
 	}

@@ -102,5 +102,5 @@ func runOf(
 			return r.Msg.Jobs[0], run, nil
 		}
 	}
-	return nil, nil, fmt.Errorf("the cluster no longer knows run %d of %s: 20 later ones have ended", number, job)
+	return nil, nil, fmt.Errorf("the cluster no longer knows run %d of %s: only the last 20 are kept", number, job)
 }

@@ -32,10 +32,10 @@ type LogOptions struct {
 // Flags adds the flags to a command.
 func (o *LogOptions) Flags(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&o.follow, "follow", "f", false, "follow new output, including from new tasks")
-	cmd.Flags().BoolVarP(&o.timestamps, "timestamps", "t", false, "put the time before each line")
-	cmd.Flags().BoolVar(&o.noPrefix, "no-prefix", false, "don't put the task before each line")
+	cmd.Flags().BoolVarP(&o.timestamps, "timestamps", "t", false, "prefix each line with its time")
+	cmd.Flags().BoolVar(&o.noPrefix, "no-prefix", false, "don't prefix each line with its task")
 	cmd.Flags().BoolVar(&o.raw, "raw", false,
-		"print the bytes as the task wrote them: its colors, and every other control sequence")
+		"print the output unchanged, including colors and other control sequences")
 	cmd.Flags().BoolVar(&o.access, "access", false,
 		"print the requests to routes with access_log instead, from all nodes, as lines of JSON")
 	cmd.Flags().Int32VarP(&o.tail, "tail", "n", -1,
@@ -44,9 +44,9 @@ func (o *LogOptions) Flags(cmd *cobra.Command) {
 	cmd.Flags().Var(&o.until, "until", "only lines before this `time`, written as for --since")
 	cmd.Flags().StringVar(&o.grep, "grep", "", "only lines that match this regular `expression`; (?i) ignores case")
 	cmd.Flags().StringVar(&o.level, "level", "",
-		"only lines of this `level` and more severe ones: debug, info, warn or error")
+		"only lines at this `level` or above: debug, info, warn or error")
 	cmd.Flags().StringVar(&o.node, "node", "", "only lines from this `node`")
-	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json: an object a line")
+	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json for one object per line")
 }
 
 // filter returns the filter that the flags describe, or nil.

@@ -173,7 +173,7 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 	}
 	if r.Outcome != api.OutcomeSucceeded {
 		end := strings.TrimPrefix(strings.TrimSuffix(r.Outcome+": "+r.Reason, ": "), ": ")
-		fmt.Fprintf(out, "  and then it is %s\n", end)
+		fmt.Fprintf(out, "  Outcome: %s\n", end)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/state/phrase"
 )
 
 // WatchRollout prints the progress of a service's newest rollout until it ends. It returns an error unless the rollout
@@ -61,7 +62,7 @@ func WatchRollout(cmd *cobra.Command, client clients.Cluster, service, output st
 			return nil
 		default:
 			why := term.Line(r.Reason)
-			return cli.Exit(1, fmt.Sprintf("orch: the rollout of %s is %s: %s", service, r.Outcome, why))
+			return cli.Exit(1, fmt.Sprintf("orch: the rollout of %s %s: %s", service, phrase.Outcome(r.Outcome), why))
 		}
 	}
 }

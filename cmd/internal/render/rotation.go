@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNotYet means that what Rotation.Await waits for hasn't happened in time.
-var ErrNotYet = errors.New("it has not happened in time")
+var ErrNotYet = errors.New("it timed out")
 
 // Rotation is the status of a secret's newest rotation, as far as it has arrived.
 type Rotation struct {

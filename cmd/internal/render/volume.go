@@ -78,7 +78,7 @@ func StartVolumeMove(
 		return move, nil
 	}
 	if move.Operation == "" {
-		return move, cli.Report(cmd, nil, "Volume %s is on %s already.", request.Volume, move.To)
+		return move, cli.Report(cmd, nil, "Volume %s is already on %s.", request.Volume, move.To)
 	}
 	with := ""
 	if len(move.Slots) > 0 {

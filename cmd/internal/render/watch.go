@@ -14,6 +14,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/state/phrase"
 )
 
 // WatchStack prints the progress of a stack until a release of it (0: the newest) has converged. It returns an error
@@ -75,7 +76,7 @@ func WatchStack(
 	case errors.Is(ctx.Err(), context.Canceled):
 		return interrupted(stack, cmp.Or(release, last.GetRelease()), p.Ephemeral)
 	case ctx.Err() != nil:
-		return fmt.Errorf("the cluster reported nothing of stack %s within %s", stack, timeout)
+		return fmt.Errorf("the cluster reported nothing about stack %s within %s", stack, timeout)
 	}
 	return <-ended
 }
@@ -122,7 +123,7 @@ func failureText(s *api.StackStatus, head string) string {
 	case api.OutcomeSuperseded, api.OutcomeStopped, api.OutcomeRemoved:
 		return fmt.Sprintf("orch: release %d of stack %s did not complete: %s", s.Release, s.Stack, why)
 	case api.OutcomePaused, api.OutcomeFailed:
-		lines = append(lines, fmt.Sprintf("  release %d is %s: %s", s.Release, s.Outcome, why))
+		lines = append(lines, fmt.Sprintf("  release %d %s: %s", s.Release, phrase.Outcome(s.Outcome), why))
 	default: // the reasons of its services follow
 	}
 	for _, svc := range s.Services {

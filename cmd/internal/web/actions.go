@@ -11,6 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/tunnels"
 	"orch/engine/api"
@@ -19,7 +20,7 @@ import (
 // actions are the changes that forms may ask for. Each returns what to say if it succeeded. The cluster checks whether
 // the operator may do it.
 var actions = map[string]func(ctx context.Context, c clients.Cluster, f url.Values) (string, error){
-	"stop": setStack(api.StackStop, "Stack %s stops."), "start": setStack(api.StackStart, "Stack %s starts."),
+	"stop": setStack(api.StackStop, "Stopping stack %s."), "start": setStack(api.StackStart, "Starting stack %s."),
 	"rollback": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
 		n, err := strconv.ParseUint(f.Get("release"), 10, 64)
 		if err != nil {
@@ -27,7 +28,7 @@ var actions = map[string]func(ctx context.Context, c clients.Cluster, f url.Valu
 		}
 		request := &api.RollbackStackRequest{Stack: f.Get("stack"), Release: n}
 		r, err := answer(c.RollbackStack(ctx, connect.NewRequest(request)))
-		text := fmt.Sprintf("Stack %s returns to release %d, as release %d.", f.Get("stack"), n, r.GetRelease())
+		text := fmt.Sprintf("Rolling stack %s back to release %d, as release %d.", f.Get("stack"), n, r.GetRelease())
 		return strings.Join(append([]string{text}, r.GetWarnings()...), " "), err
 	},
 	"restart": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
@@ -42,13 +43,13 @@ var actions = map[string]func(ctx context.Context, c clients.Cluster, f url.Valu
 		_, err = c.ScaleService(ctx, connect.NewRequest(&api.ScaleServiceRequest{
 			Service: f.Get("service"), Replicas: int32(n),
 		}))
-		return fmt.Sprintf("Service %s is to have %d tasks.", f.Get("service"), n), err
+		return fmt.Sprintf("Scaling %s to %s.", f.Get("service"), cli.Counted(int(n), "replica")), err
 	},
 	"signal": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
 		_, err := c.SignalRollout(ctx, connect.NewRequest(&api.SignalRolloutRequest{
 			Service: f.Get("service"), Signal: f.Get("signal"),
 		}))
-		return fmt.Sprintf("The rollout of %s has got the signal %q.", f.Get("service"), f.Get("signal")), err
+		return fmt.Sprintf("The rollout of %s received the signal %q.", f.Get("service"), f.Get("signal")), err
 	},
 }
 

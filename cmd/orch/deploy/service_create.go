@@ -48,7 +48,7 @@ with ` + "`orch run`" + `.`,
 	flags.StringVar(&order, "update-order", "", "start-first or stop-first")
 	flags.StringVar(&onFailure, "update-failure-action", "", "rollback, pause or continue")
 	flags.BoolVar(&show, "print", false, "print the playbook instead of deploying it")
-	flags.DurationVar(&o.timeout, "timeout", 10*time.Minute, "give up waiting after this `time`; 0: never")
+	flags.DurationVar(&o.timeout, "timeout", 10*time.Minute, "stop waiting after this `time`; 0 waits forever")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		stack, service, both := strings.Cut(name, "/")
 		if stack == "" {

@@ -19,9 +19,9 @@ func attachCommand() *cobra.Command {
 		Long: `Show what a task's own program prints from now on and, if its service has
 stdin = True, pass standard input to it, as for the console of a game server.
 
-Ctrl-C detaches, and the task keeps running. A program with tty = True and
-stdin = True gets all keys, Ctrl-C too: detach with Ctrl-P Ctrl-Q. If the task
-ends, its exit code is that of orch.`,
+Ctrl-C detaches, and the task keeps running. A program with tty = True and stdin
+= True receives all keys, including Ctrl-C: detach with Ctrl-P Ctrl-Q. If the
+task ends, orch exits with the task's exit code.`,
 		Example: "  orch attach game/server",
 		Args: cobra.MatchAll(cli.Exactly("a task, a slot or a service, such as shop/web"),
 			func(_ *cobra.Command, args []string) error { return cli.CheckServiceID(args[0]) }),

@@ -20,11 +20,11 @@ func copyCommand() *cobra.Command {
 The task needs neither tar nor a shell. Nothing is replaced until the whole copy
 has arrived, so an interrupted copy leaves the target as it was.
 
-The rules are those of docker cp. An existing folder as the target gets the copy
-inside; any other target is the copy's name. FOLDER/. stands for all that is in
-a folder. Modes and times are kept, and symbolic links are copied as links.
-In a task, relative paths start at its working folder, and copies belong to its
-user.
+The rules are the same as for docker cp. If the target is an existing folder,
+the copy is placed inside it; otherwise the target is the copy's name. FOLDER/.
+stands for the contents of a folder. Modes and times are kept, and symbolic
+links are copied as links. In a task, relative paths start at its working
+folder, and copies belong to its user.
 
 With - instead of a path on this machine, a tar archive is read or written.`,
 		Example: "  orch cp shop/db.1:/var/lib/db/log .\n" +
@@ -36,7 +36,8 @@ With - instead of a path on this machine, a tar archive is read or written.`,
 			to, toPath, up := cutRemote(args[1])
 			switch {
 			case down == up:
-				return cli.Exit(2, "orch: one of both must be in a task, such as shop/web.1:/etc/hosts")
+				return cli.Exit(2,
+					"orch: exactly one of the two paths must be in a task, such as shop/web.1:/etc/hosts")
 			case fromPath+toPath == "" || args[0] == "" || args[1] == "":
 				return cli.Exit(2, "orch: a path is empty: write . for the working folder")
 			}
@@ -58,7 +59,7 @@ With - instead of a path on this machine, a tar archive is read or written.`,
 	f := cmd.Flags()
 	f.BoolVarP(&c.keepOwners, "archive", "a", false, "keep the user and group ids of the source")
 	f.BoolVarP(&c.followLink, "follow-link", "L", false, "if the source is a symbolic link, copy its target")
-	f.BoolVarP(&quiet, "quiet", "q", false, "show no progress on a terminal")
+	f.BoolVarP(&quiet, "quiet", "q", false, "don't show progress")
 	return cmd
 }
 

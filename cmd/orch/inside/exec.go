@@ -27,10 +27,10 @@ func execCommand() *cobra.Command {
 		Long: `Run a command in a running task, on any node. Without a command, this is a
 shell: bash if the task has it, or else sh.
 
-Of a service, orch takes the first task that is ready, and says which. The
-command's exit code is that of orch. Signals such as Ctrl-C are passed on; the
-third Ctrl-C stops orch itself, which kills the command. The command also ends
-with the task.`,
+For a service, orch picks the first ready task and prints its name. orch exits
+with the command's exit code. Signals such as Ctrl-C are forwarded; the third
+Ctrl-C stops orch itself, which kills the command. The command also ends with
+the task.`,
 		Example: "  orch exec shop/web                         a shell\n" +
 			"  orch exec -it shop/web.2 vi /etc/hosts     a program with a terminal\n" +
 			"  orch exec shop/db pg_dump shop >dump.sql\n" +
@@ -55,7 +55,7 @@ with the task.`,
 	f.BoolVarP(&o.terminal, "tty", "t", false, "give the command a terminal")
 	f.StringVarP(&o.user, "user", "u", "", "`user[:group]` to run as (default: the task's)")
 	f.StringVarP(&o.workdir, "workdir", "w", "", "`folder` to run in (default: the task's)")
-	f.StringArrayVarP(&o.env, "env", "e", nil, "set a variable, `NAME=VALUE`; NAME alone passes it on")
+	f.StringArrayVarP(&o.env, "env", "e", nil, "set a variable, `NAME=VALUE`; NAME alone copies it from this shell")
 	return cmd
 }
 

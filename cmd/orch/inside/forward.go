@@ -21,14 +21,14 @@ import (
 
 func forwardCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "port-forward TASK|SERVICE[.SLOT] [LOCAL:]PORT...", Short: "Reach a task's port from this machine",
+		Use: "port-forward TASK|SERVICE[.SLOT] [LOCAL:]PORT...", Short: "Forward local ports to a task",
 		Long: `Listen on ports of 127.0.0.1, and forward each connection to a TCP port of a
 running task, on any node. The port needn't be published, and the program may
 listen on 127.0.0.1 only.
 
 LOCAL is the port on this machine, by default the same one; 0 is any free port.
-Of a service, each connection gets the first task that is ready. So when one
-ends, the next connection gets another.`,
+For a service, each connection goes to the first ready task, so new connections
+keep working when a task is replaced.`,
 		Example: "  orch port-forward shop/db 5432\n  orch port-forward shop/web.2 8080:80 9090",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cli.AtLeastOne("a task, a slot or a service, such as shop/web")(cmd, args); err != nil {
@@ -98,7 +98,7 @@ func (f *forwarder) run(ctx context.Context, ports []forwarded) error {
 				p.port, err, p.port)
 		}
 		context.AfterFunc(ctx, func() { listener.Close() })
-		f.say("%s leads to port %d of %s", listener.Addr(), p.port, f.target)
+		f.say("Forwarding %s to port %d of %s", listener.Addr(), p.port, f.target)
 		work.Go(func() {
 			for {
 				c, err := listener.Accept()

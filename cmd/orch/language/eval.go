@@ -22,9 +22,10 @@ same sources and parameters give the same specification on any machine.
 
 --explain prints where a value came from instead: the place that sets it, the
 functions that were called to get there, and the parameters that it may depend
-on, with the file or flag that set them. NAME is a service or job, another
-object such as volume.data, or stack; after a dot follows a parameter of the
-builtin that declares it: web.replicas, web.update.order, web.env.PORT.`,
+on, with the file or flag that set them. NAME is a service, a job, another
+object such as volume.data, or stack. Add a dot and an argument of the builtin
+that declares it to narrow it down: web.replicas, web.update.order,
+web.env.PORT.`,
 		Example: "  orch eval web.star --set tag=v2\n  orch eval web.star --explain web.replicas",
 		Args:    cli.Exactly("a playbook"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -47,7 +48,7 @@ builtin that declares it: web.replicas, web.update.order, web.env.PORT.`,
 		},
 	}
 	in.Flags(cmd)
-	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, or json: errors are printed as JSON, too")
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, or json to also print errors as JSON")
 	cmd.Flags().StringVar(&explain, "explain", "", "print where the value of `name` came from, such as web.replicas")
 	cmd.Flags().BoolVar(&answer, "answer", false, "print the result in the format that Evaluate reads")
 	_ = cmd.Flags().MarkHidden("answer") // fails only for unknown flags

@@ -74,7 +74,7 @@ func lintCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use: "lint PATH...", Short: "Report likely mistakes in playbooks", Args: cli.AtLeastOne("a path"),
-		Long: `Read playbooks without evaluating them and report likely mistakes. Exit code 1
+		Long: `Read playbooks without evaluating them and report likely mistakes. Exits with 1
 if there are any. A comment "# lint: ignore RULE" at the end of a line disables
 a rule there.`,
 		RunE: func(cmd *cobra.Command, args []string) error {

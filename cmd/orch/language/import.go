@@ -20,7 +20,7 @@ import (
 
 func importCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "import", Short: "Write playbooks from the files of other tools", Args: cobra.ArbitraryArgs,
+		Use: "import", Short: "Convert Compose files or Swarm stacks to playbooks", Args: cobra.ArbitraryArgs,
 	}
 	cmd.AddCommand(bounded(importCompose()), importSwarm())
 	return cmd
@@ -37,14 +37,14 @@ type composeFlags struct {
 func importCompose() *cobra.Command {
 	f := &composeFlags{}
 	cmd := &cobra.Command{
-		Use: "compose", Short: "Write a playbook from Compose files",
-		Long: `Print a playbook that does what Compose files say, or write it with -o.
-Variables become params, and passwords become secrets. Without -f, the files are
-those that ` + "`docker compose`" + ` would read here.
+		Use: "compose", Short: "Convert Compose files to a playbook",
+		Long: `Convert Compose files to a playbook and print it, or write it with -o. Variables
+become params, and passwords become secrets. Without -f, orch reads the same
+files as ` + "`docker compose`" + ` would.
 
-What has no counterpart is listed on stderr, with its line. Where you have to
-decide, the playbook has a comment TODO(you). --support lists all keys of the
-Compose Specification and what becomes of them.
+Settings that have no equivalent are listed on stderr with their line numbers. A
+TODO(you) comment marks each decision that is left to you. --support lists all
+keys of the Compose Specification and how they are converted.
 
 ` + "`orch run docker-compose.yml`" + ` deploys a Compose file without writing a playbook.`,
 		Example: "  orch import compose -o shop.star\n" +
@@ -62,10 +62,10 @@ Compose Specification and what becomes of them.
 		"`file` with variables; default: .env beside the Compose file")
 	cmd.Flags().StringArrayVar(&f.compose.Profiles, "profile", nil,
 		"profile whose services run by default; may be\nrepeated, * means all")
-	cmd.Flags().StringVar(&f.compose.Name, "name", "", "name of the `stack`; default: that of the Compose project")
+	cmd.Flags().StringVar(&f.compose.Name, "name", "", "name of the `stack`; default: the Compose project's name")
 	cmd.Flags().StringVarP(&f.output, "output", "o", "",
 		"write the playbook to this `path`, with its files beside it:\na .star file, or a folder")
-	cmd.Flags().BoolVar(&f.support, "support", false, "list what becomes of each key of the Compose Specification")
+	cmd.Flags().BoolVar(&f.support, "support", false, "list how each key of the Compose Specification is converted")
 	return cmd
 }
 
@@ -129,7 +129,7 @@ func writePlaybook(cmd *cobra.Command, p *compose.Playbook, path string) (string
 	for file, content := range all {
 		old, err := sizelimit.Text.ReadFile(file)
 		if err == nil && !bytes.Equal(old, content) {
-			return "", fmt.Errorf("%s exists already: remove it, or choose another path", file)
+			return "", fmt.Errorf("%s already exists: remove it, or choose another path", file)
 		} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return "", fmt.Errorf("cannot write the playbook: %w", err)
 		}

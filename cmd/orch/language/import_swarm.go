@@ -20,17 +20,16 @@ import (
 func importSwarm() *cobra.Command {
 	output, check := "", false
 	cmd := &cobra.Command{
-		Use: "swarm [STACK]", Short: "Write a playbook for each stack of a Docker Swarm",
-		Long: `Print a playbook that does what a stack of a running Docker Swarm does, or
-write those of all stacks with -o. Services without a stack become the stack
-"` + swarm.Alone + `".
+		Use: "swarm [STACK]", Short: "Convert the stacks of a Docker Swarm to playbooks",
+		Long: `Convert a stack of a running Docker Swarm to a playbook and print it, or write
+playbooks for all stacks with -o. Services without a stack become the stack "` + swarm.Alone + `".
 
 It uses the docker CLI, which must be connected to a manager: DOCKER_HOST or
 DOCKER_CONTEXT choose one. Nothing in the Swarm changes.
 
-What has no counterpart is listed on stderr, and then the steps to take the
-stack over, on the same hosts and volumes. --check compares what the Swarm and
-this cluster run.`,
+Settings that have no equivalent are listed on stderr, followed by the steps to
+migrate the stack using the same hosts and volumes. --check compares what the
+Swarm and this cluster run.`,
 		Example: "  orch import swarm shop > shop.star\n" +
 			"  DOCKER_HOST=ssh://root@manager1 orch import swarm -o playbooks/",
 		Args: cli.UpTo(1),
@@ -168,7 +167,7 @@ func docker(ctx context.Context, args ...string) ([]byte, error) {
 	err := cmd.Run()
 	switch text := strings.TrimSpace(problem.String()); {
 	case errors.Is(err, exec.ErrNotFound):
-		return nil, errors.New("the command docker is missing: run this on a manager of the Swarm")
+		return nil, errors.New("the docker command is missing: run this on a manager of the Swarm")
 	case strings.Contains(text, "not a swarm manager"):
 		return nil, errors.New("this Docker isn't a manager of a Swarm: run this on one, or set DOCKER_HOST=ssh://HOST")
 	case err != nil && text != "":

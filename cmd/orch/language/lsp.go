@@ -23,9 +23,9 @@ import (
 func lspCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "lsp", Short: "Start the language server, for editors",
-		Long: `Serve an editor by the Language Server Protocol, on standard input and output.
-Playbooks are evaluated while you type, in child processes with limits.
-Editors start this command themselves: docs/editors.md has their settings.`,
+		Long: `Speak the Language Server Protocol over standard input and output. Playbooks are
+evaluated while you type, in child processes with limits. Editors start this
+command themselves: docs/editors.md has their settings.`,
 		Args: cli.Exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if in, ok := cmd.InOrStdin().(*os.File); ok && xterm.IsTerminal(int(in.Fd())) {

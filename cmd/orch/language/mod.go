@@ -33,8 +33,8 @@ orch.mod.star declares which packages the playbooks beside it need, orch.sum
 pins the content of each one, and vendor/ has their files, so that playbooks run
 without a network. Keep all three in version control.
 
-A build has one version of each package: the newest of those that the packages
-need, and no newer one, as for Go's modules.
+A build uses one version of each package: the highest that any package requires,
+as with Go modules.
 
 A source is one of:
   https://github.com/acme/base.git          a git repository with tags like v1.2.0
@@ -93,8 +93,8 @@ func modGetCommand(in *modFlags) *cobra.Command {
 	return &cobra.Command{
 		Use: "get NAME[@VERSION] [SOURCE]", Short: "Add a package, or change its version",
 		Long: `Add a package, or change its version, with all packages that it needs. Without
-VERSION, get the newest one. NAME@none removes it. SOURCE is necessary once;
-see "orch mod --help". If anything fails, nothing changes.`,
+VERSION, get the newest one. NAME@none removes it. SOURCE is only needed the
+first time; see "orch mod --help". If anything fails, nothing changes.`,
 		Example: `  orch mod get acme@1.4.0 https://github.com/acme/playbooks.git
   orch mod get acme
   orch mod get base ../base
@@ -154,9 +154,10 @@ func fromRoot(root, folder string) (string, error) {
 func modTidyCommand(in *modFlags) *cobra.Command {
 	return &cobra.Command{
 		Use: "tidy", Short: "Remove unused packages and pin the others", Args: cli.Exactly(),
-		Long: `Make orch.mod.star and orch.sum match the playbooks: remove packages that none
-of them loads, and add those that they load and that only other packages need.
-Pin the files of packages without a source, which are kept in vendor/ by hand.`,
+		Long: `Make orch.mod.star and orch.sum match the playbooks: remove packages that no
+playbook loads, and add indirect dependencies that a playbook loads directly.
+Also pin the files of packages that have no source and are kept in vendor/ by
+hand.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := in.open(cmd)
 			if err != nil {
@@ -174,7 +175,7 @@ Pin the files of packages without a source, which are kept in vendor/ by hand.`,
 
 func modVendorCommand(in *modFlags) *cobra.Command {
 	return &cobra.Command{
-		Use: "vendor", Short: "Write all packages to vendor/, as they are pinned", Args: cli.Exactly(),
+		Use: "vendor", Short: "Write the pinned packages to vendor/", Args: cli.Exactly(),
 		Long: `Write all packages to vendor/, as orch.sum pins them. Files that were changed
 there are replaced.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -15,8 +15,8 @@ func modVerifyCommand(in *modFlags) *cobra.Command {
 	return &cobra.Command{
 		Use: "verify", Short: "Check vendor/ against orch.sum", Args: cli.Exactly(),
 		Long: `Check that the packages in vendor/ have exactly the files that orch.sum pins,
-and that they are those that orch.mod.star needs. It uses neither network nor
-cache. Exit code 1 if something differs.`,
+and that they are the packages that orch.mod.star requires. Neither the network
+nor the cache is used. Exits with 1 if anything differs.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := in.open(cmd)
 			if err != nil {
@@ -49,7 +49,7 @@ func modListCommand(in *modFlags) *cobra.Command {
 	var newest bool
 	var output string
 	cmd := &cobra.Command{
-		Use: "ls", Short: "List the packages, also those that other packages need", Args: cli.Exactly(),
+		Use: "ls", Short: "List packages, including indirect dependencies", Args: cli.Exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := in.open(cmd)
 			if err != nil {
@@ -89,7 +89,7 @@ func modListCommand(in *modFlags) *cobra.Command {
 			return cli.Exit(1, fmt.Sprintf("orch: %s didn't list its versions", cli.Counted(failed, "source")))
 		},
 	}
-	cmd.Flags().BoolVarP(&newest, "updates", "u", false, "show the newest version of those that have a newer one")
+	cmd.Flags().BoolVarP(&newest, "updates", "u", false, "show available updates")
 	cli.OutputFlag(cmd, &output)
 	return cmd
 }
@@ -101,8 +101,8 @@ func modPublishCommand(in *modFlags) *cobra.Command {
 
   module("acme", version = "1.4.0", orch = "0.9")
 
-TARGET is a repository of a registry or the name of a file; {version} stands for
-the version. Hidden files and vendor/ are left out. A published version never
+TARGET is a registry repository or a file name; {version} stands for the
+version. Hidden files and vendor/ are left out. A published version never
 changes, so one with broken playbooks is refused. To publish in a git
 repository, add a tag like v1.4.0.`,
 		Example: `  orch mod publish oci://oci.example.com/acme/base

@@ -26,19 +26,19 @@ func replCommand(plan Planner) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "repl [PLAYBOOK]", Short: "Try the language interactively",
 		Long: `Evaluate Starlark statements as you type them, with all builtins and load().
-With a playbook, its variables and functions are there, too. A value is printed
-as a playbook would write it.
+With a playbook, its variables and functions are available, too. A value is
+printed as a playbook would write it.
 
-  plan()           show what all that was typed would change
+  plan()           show what deploying your input would change
   help("service")  explain a builtin
 
-Tab completes names and parameters, Up brings back earlier lines, also those of
-earlier sessions. An empty line ends a function or another block. Ctrl-C clears
-the line or interrupts the running statement, Ctrl-D ends the session.
-Statements run in a child process with the limits of a playbook.
+Tab completes names and parameters, and Up recalls earlier lines, including
+lines from earlier sessions. An empty line ends a function or another block.
+Ctrl-C clears the line or interrupts the running statement, Ctrl-D ends the
+session. Statements run in a child process with the limits of a playbook.
 
-If the input isn't a terminal, it is evaluated as a whole. Exit code 1: it has
-an error.`,
+If the input isn't a terminal, it is evaluated as a whole, and orch exits with 1
+if it has an error.`,
 		Example: "  orch repl\n  orch repl web.star --env prod\n  echo 'web.with_(replicas = 3)' | orch repl web.star",
 		Args:    cli.UpTo(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

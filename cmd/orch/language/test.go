@@ -27,24 +27,24 @@ func testCommand() *cobra.Command {
 	f := &testFlags{}
 	cmd := &cobra.Command{
 		Use: "test [PATH...]", Short: "Run the tests of playbooks (*_test.star)",
-		Long: `Run the functions test_*(t) of the given *_test.star files, or of those below
-the given folders (default: the current one). t.plan(path, params = {})
+		Long: `Run the functions test_*(t) of the given *_test.star files, or of all such files
+under the given folders (default: the current one). t.plan(path, params = {})
 evaluates a playbook; t.simulate(path, ...) deploys it on a simulated cluster in
 milliseconds, with any failures you choose; t.for_all(fn, ...) repeats a check
 with many generated values; t.eq, ne, true, contains and fails compare the
-results. See ` + "`orch doc t`" + `. Exit code 1 if a test fails.
+results. See ` + "`orch doc t`" + `. Exits with 1 if a test fails.
 
---watch runs the tests again whenever a file changes, but only those that depend
-on it, until Ctrl-C.
+--watch reruns the affected tests whenever a file changes, until Ctrl-C.
 
 --cover lists the lines of strategies that no simulation reached: the functions
-that rollout(strategy = ...) names and those that they call, in your files and
-in the library. --cover-html writes a page with their sources, where these lines
-are marked.
+that rollout(strategy = ...) names and the functions that they call, in your
+files and in the library. --cover-html writes a page with their sources, where
+these lines are marked.
 
--o json writes the events of ` + "`go test -json`" + `, one a line; a file stands for Go's
-package. The line with a test's result also has file, test, elapsed_ns and, if
-it failed, failure. With --cover, the last line is {"cover": ...}.`,
+-o json writes the events of ` + "`go test -json`" + `, one per line, with the test file
+in place of the Go package. The line with a test's result also has file, test,
+elapsed_ns and, if it failed, failure. With --cover, the last line is {"cover":
+...}.`,
 		Example: `  orch test
   orch test playbooks/ --run canary -v
   orch test --watch
@@ -78,8 +78,8 @@ it failed, failure. With --cover, the last line is {"cover": ...}.`,
 	cmd.Flags().BoolVar(&f.cover, "cover", false, "show which lines of strategies no simulation reached")
 	cmd.Flags().StringVar(&f.coverHTML, "cover-html", "", "write a web page with the sources to this `file`")
 	cmd.Flags().Float64Var(&f.coverMin, "cover-min", 0,
-		"like --cover, and exit code 1 if less than this `percentage` of the lines was reached")
-	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "`number` that determines the values of t.for_all")
+		"like --cover, and exit with 1 if less than this `percentage` of the lines was reached")
+	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "seed `number` for the values that t.for_all generates")
 	cmd.Flags().StringVar(&f.after, afterFlag, "", "start after this test")
 	cmd.Flags().StringArrayVar(&f.only, onlyFlag, nil, "run only this file")
 	_, _ = cmd.Flags().MarkHidden(afterFlag), cmd.Flags().MarkHidden(onlyFlag) // fails only for unknown flags
@@ -136,7 +136,7 @@ func (f *testFlags) run(cmd *cobra.Command, only []string, watch *testWatch) (pr
 	text := ""
 	switch {
 	case f.covers() && covered == nil:
-		text = "orch: no coverage: a test used up its process"
+		text = "orch: no coverage: a test exceeded the limits of its process"
 	case f.covers():
 		text = printCoverage(cmd, covered.Files, f.output, f.coverMin)
 		if page != nil {

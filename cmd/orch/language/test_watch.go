@@ -85,7 +85,7 @@ func (f *testFlags) watchTests(cmd *cobra.Command, paths []string) error {
 			fmt.Fprintf(out, "There are no *_test.star files in %s yet.\n", strings.Join(paths, ", "))
 		}
 		if ctx.Err() == nil {
-			fmt.Fprintln(out, "Waiting for changes; Ctrl-C ends this.")
+			fmt.Fprintln(out, "Waiting for changes; press Ctrl-C to stop.")
 		}
 		for again = nil; len(again) == 0 && ctx.Err() == nil; {
 			changes, err := f.nextChanges(ctx, watcher)

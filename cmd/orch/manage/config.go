@@ -37,7 +37,7 @@ func configs(ctx context.Context, client clients.Cluster, stack string) ([]*api.
 
 func configLs() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls [STACK]", Short: "List configs and the services that use them", Args: cli.UpTo(1)}
-	cmd.Long = `List configs. VERSION identifies a content; AGE is the time since it was first
+	cmd.Long = `List configs. VERSION identifies the content; AGE is the time since it was first
 deployed.`
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.ConfigStatus, error) {
 		return configs(ctx, client, strings.Join(args, ""))
@@ -104,6 +104,6 @@ func configInspect() *cobra.Command {
 		}
 		return fmt.Errorf("stack %s has no config %q; `orch config ls %s` lists them", stack, name, stack)
 	})
-	cmd.Flags().BoolVar(&content, "content", false, "print only the content, as it is")
+	cmd.Flags().BoolVar(&content, "content", false, "print only the raw content")
 	return cmd
 }

@@ -18,7 +18,7 @@ func eventsCommand() *cobra.Command {
 	var output string
 	var follow bool
 	cmd := &cobra.Command{
-		Use: "events [STACK]", Short: "Show recent events; -f follows", Args: cli.UpTo(1),
+		Use: "events [STACK]", Short: "Show recent cluster events", Args: cli.UpTo(1),
 		Long: `Print the newest events of the cluster: the leader keeps the last 4096 since it
 started. With -f, also print new events as they happen.`,
 	}

@@ -21,11 +21,11 @@ import (
 func explainCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use: "explain STACK/SERVICE[.SLOT] | TASK", Short: "Explain why a service or a task doesn't run",
-		Long: `Explain on one page why a service, a slot or a task doesn't run: what it waits
-for, its dependencies, each attempt with its exit code, the last output of the
-newest one that failed and, for a task without a node, why each node can't run
-it.`,
+		Use: "explain STACK/SERVICE[.SLOT] | TASK", Short: "Explain why a service or task isn't running",
+		Long: `Explain why a service, slot or task isn't running. The report shows what it is
+waiting for, its dependencies, each attempt with its exit code, and the last
+output of the latest failed attempt. For an unscheduled task, it also shows why
+each node can't run it.`,
 		Example: "  orch explain shop/web\n  orch explain shop/web.2",
 		Args:    cli.Exactly("a service, a slot or a task"),
 	}

@@ -23,7 +23,7 @@ func jobCommand() *cobra.Command {
 		Long: `Jobs are declared in playbooks (` + "`orch doc job`" + `). Each run of a job has a number,
 and one or more tasks that run to completion. A run ends as one of:
   succeeded  all of its tasks did
-  failed     a task failed more often than the job's retries, or its time was over
+  failed     a task failed more often than the job's retries, or timed out
   cancelled  by an operator, or replaced by the next run
   missed     it could not start within the job's starting_deadline`,
 	}
@@ -45,8 +45,9 @@ func jobArg(cmd *cobra.Command, args []string) error {
 func jobLs() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls [STACK]", Short: "List jobs with their schedules, last and next runs", Args: cli.UpTo(1),
-		Long: `List jobs. SCHEDULE is in the time zone beside it, NEXT RUN in that of this
-machine. WHY says what a run waits for, or why the last one failed.`,
+		Long: `List jobs. SCHEDULE uses the time zone shown next to it; NEXT RUN uses this
+machine's time zone. WHY shows what a run is waiting for, or why the last one
+failed.`,
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.JobStatus, error) {
 		r, err := client.ListJobs(ctx, connect.NewRequest(&api.ListJobsRequest{Stack: strings.Join(args, "")}))
@@ -92,7 +93,7 @@ func lastRunText(run *api.JobRun) string {
 func jobHistory() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "history STACK/JOB", Short: "List the runs of a job, newest first", Args: jobArg,
-		Long: `List the run in progress and the last 20 that have ended. EXIT CODE is that of
+		Long: `List the run in progress and the last 20 that have ended. EXIT CODE comes from
 the last task that failed.`,
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.JobRun, error) {
@@ -158,13 +159,14 @@ func whyText(r *api.JobRun) string {
 func jobRun() *cobra.Command {
 	var detach bool
 	cmd := &cobra.Command{
-		Use: "run STACK/JOB [-- COMMAND...]", Short: "Run a job now, and wait for its end",
+		Use: "run STACK/JOB [-- COMMAND...]", Short: "Run a job now and wait for it to finish",
 		Long: `Start a run of a job now, outside its schedule, as its playbook declares it.
-Print its output until it ends. Its exit code is that of orch.
+orch prints the job's output until it finishes, and exits with the job's exit
+code.
 
-A command after -- replaces that of the job, for this run; an image's entrypoint
-stays. The run counts for neither the stack's release nor services that wait for
-the job. Ctrl-C leaves it running.`,
+A command after -- replaces the job's command for this run; the image's
+entrypoint is kept. The run doesn't affect the stack's release or services that
+wait for the job. Ctrl-C leaves it running.`,
 		Example: "  orch job run shop/backup\n  orch job run shop/migrate -- migrate status",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if dash := cmd.ArgsLenAtDash(); dash != 1 && len(args) > 1 {
@@ -180,7 +182,7 @@ the job. Ctrl-C leaves it running.`,
 			return err
 		}
 		if detach {
-			return cli.Report(cmd, nil, "Run %d of %s is started: `orch logs -f %s` follows its output.",
+			return cli.Report(cmd, nil, "Started run %d of %s: `orch logs -f %s` follows its output.",
 				r.Msg.Number, args[0], args[0])
 		}
 		run, err := render.FollowJob(cmd, client, args[0], r.Msg.Number)
@@ -189,20 +191,20 @@ the job. Ctrl-C leaves it running.`,
 		}
 		return render.JobError(args[0], run)
 	})
-	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "don't wait for its end")
+	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "don't wait for the job to finish")
 	return cmd
 }
 
 func jobCancel() *cobra.Command {
 	return &cobra.Command{
-		Use: "cancel STACK/JOB", Short: "Stop the run of a job that is in progress", Args: jobArg,
+		Use: "cancel STACK/JOB", Short: "Cancel a job's current run", Args: jobArg,
 		Long: `Stop the tasks of the run that is in progress. The job runs again as scheduled.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			r, err := client.CancelJob(cmd.Context(), connect.NewRequest(&api.CancelJobRequest{Job: args[0]}))
 			if err != nil {
 				return err
 			}
-			return cli.Report(cmd, nil, "Run %d of %s is cancelled.", r.Msg.Number, args[0])
+			return cli.Report(cmd, nil, "Cancelled run %d of %s.", r.Msg.Number, args[0])
 		}),
 	}
 }

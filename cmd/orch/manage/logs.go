@@ -12,11 +12,11 @@ func logsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "logs STACK[/SERVICE[.SLOT]] | TASK", Short: "Print the output of a stack, a service, a slot or a task",
 		Long: `Print the output of tasks. For a slot, this is the output of all its attempts in
-order, so a crash can still be read after the restart. For a job, it is that of
-its newest run.
+order, so a crash can still be read after the restart. For a job, it is the
+output of the latest run.
 
 With --access, print the requests to the routes of a stack or a service, from
-all nodes. Routes with access_log = True log them.`,
+all nodes. Only routes with access_log = True log requests.`,
 		Example: "  orch logs -f shop\n  orch logs shop/web --tail 20\n" +
 			"  orch logs shop/web.1\n  orch logs 'shop/web.1#3'\n  orch logs --access -f shop",
 		Args: cli.Exactly("a stack, a service, a slot or a task"),

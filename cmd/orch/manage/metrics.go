@@ -11,8 +11,8 @@ import (
 
 func metricsCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "metrics", Short: "Print the metrics that Prometheus reads", Args: cli.Exactly(),
-		Long: `Print the metrics of the leader and of the cluster. Prometheus reads them from
+		Use: "metrics", Short: "Print the cluster's Prometheus metrics", Args: cli.Exactly(),
+		Long: `Print the leader's and the cluster's metrics. Prometheus scrapes them from
 https://ENGINE/metrics, with a certificate that
 ` + "`orch operator add prometheus --pem DIR`" + ` writes.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {

@@ -89,12 +89,13 @@ func fetchNetwork(ctx context.Context, client clients.Cluster, args []string) ([
 func networkCheck() *cobra.Command {
 	var from, output string
 	cmd := &cobra.Command{
-		Use: "check [--from NODE]", Short: "Check that nodes reach each other", Args: cli.Exactly(),
-		Long: `Check from every node, or from one, that it reaches the others: clock, published
-ports, the relay to tasks of other nodes and the mesh (small and full packets).
-On each network, a name is resolved from inside a task, and a frame of the
-network's MTU is sent to tasks on the other nodes. Exit code 0: all checks pass.
-1: some fail; their lines say why and what to do.`,
+		Use: "check [--from NODE]", Short: "Check that nodes can reach each other", Args: cli.Exactly(),
+		Long: `Check connectivity from every node, or from one, to all the others. The checks
+cover clocks, published ports, the relay to tasks on other nodes, and the mesh
+(with small and full-size packets). On each network, orch also resolves a name
+from inside a task and sends an MTU-sized frame to tasks on the other nodes.
+Exits with 0 if all checks pass, and with 1 if any fail; each failed check shows
+the cause and what to do.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 		r, err := client.CheckNetworks(cmd.Context(), connect.NewRequest(&api.CheckNetworksRequest{From: from}))
@@ -116,7 +117,7 @@ network's MTU is sent to tasks on the other nodes. Exit code 0: all checks pass.
 			err = t.Print(cmd, output)
 		}
 		if err == nil && wrong > 0 {
-			err = cli.Exit(1, fmt.Sprintf("orch: %d of %d findings are wrong", wrong, len(r.Msg.Findings)))
+			err = cli.Exit(1, fmt.Sprintf("orch: %d of %d checks failed", wrong, len(r.Msg.Findings)))
 		}
 		return err
 	})

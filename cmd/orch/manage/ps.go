@@ -14,10 +14,10 @@ func psCommand() *cobra.Command {
 	var output, node string
 	var all bool
 	cmd := &cobra.Command{
-		Use: "ps [STACK | STACK/SERVICE]", Short: "List tasks, and why one isn't running", Args: cli.UpTo(1),
-		Long: `List the tasks of all stacks, of one stack or of one service. WHY shows what a
-task that isn't ready waits for, and FOR since when; -o wide adds the deadline
-and the task's address.`,
+		Use: "ps [STACK | STACK/SERVICE]", Short: "List tasks and their status", Args: cli.UpTo(1),
+		Long: `List the tasks of all stacks, of one stack or of one service. For a task that
+isn't ready, WHY shows what it is waiting for and FOR shows how long it has
+waited; -o wide adds the deadline and the task's address.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &api.ListTasksRequest{Stack: strings.Join(args, ""), Node: node, All: all}
 			if strings.Contains(request.Stack, "/") {

@@ -21,9 +21,10 @@ func stackRollback() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "rollback STACK [RELEASE]", Short: "Roll a stack back to an earlier release",
-		Long: `Deploy an earlier release again, as a new release. Without a number, that is the
-newest earlier release that succeeded and differs from the current one in more
-than replica counts, restarts and secret values. Repeat it to go back further.
+		Long: `Deploy an earlier release again, as a new release. Without a number, orch picks
+the newest earlier release that succeeded and differs from the current one in
+more than replica counts, restarts and secret values. Repeat it to go back
+further.
 
 The release's sources, parameters and replica counts are used as they were, with
 one exception: a running service keeps its count if an operator had scaled it to
@@ -117,7 +118,7 @@ func confirmRollback(
 		r := r.Msg.Releases[i]
 		target += fmt.Sprintf(" (%s, by %s, %s ago)", r.Cause, r.By, cli.Ago(r.CreatedAt))
 	}
-	fmt.Fprintf(out, "The rollback of %s goes to %s.\n", what, term.Line(target))
+	fmt.Fprintf(out, "Rollback target for %s: %s.\n", what, term.Line(target))
 	return cli.ConfirmInteractive(cmd, yes, func() (string, error) {
 		render.PrintChanges(out, preview.Changes)
 		for _, w := range preview.Warnings {

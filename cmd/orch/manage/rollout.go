@@ -19,9 +19,9 @@ import (
 func rolloutCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollout", Short: "Inspect and control rollouts",
-		Long: `A rollout brings a service from one version to another in steps (ops). Its
-strategy chooses them: a function of the playbook, or of the library. A rollout
-can be watched, paused and aborted, and survives the loss of an engine.
+		Long: `A rollout updates a service from one version to another in steps (ops). The
+steps are chosen by its strategy, a function from the playbook or the library. A
+rollout can be watched, paused and aborted, and survives the loss of an engine.
 
 An outcome is one of:
   succeeded       all slots run the new version and became healthy
@@ -37,10 +37,10 @@ An outcome is one of:
 		rolloutSignal("pause", "Pause a rollout",
 			"Steps in progress complete; no new step starts until `resume`."),
 		rolloutSignal("resume", "Continue a paused rollout",
-			"Continue from where it was paused; one that failed restarts from its first step."),
+			"Continue a paused rollout. A failed rollout restarts from its first step."),
 		rolloutSignal("abort", "Roll a rollout back",
-			"Return to the previous version by the service's rollback policy, without the\n"+
-				"strategy. The release that the rollout is part of is rolled back with it."),
+			"Return to the previous version using the service's rollback policy, without the\nstrategy. The release "+
+				"that the rollout is part of is rolled back with it."),
 		rolloutSignal("retry", "Restart a rollout from the first step",
 			"Restart a rollout that was paused, has failed or needs an operator. Tasks that\n"+
 				"already run the new version are not restarted."),
@@ -50,7 +50,7 @@ An outcome is one of:
 
 func rolloutLs() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ls [STACK]", Short: "List each service's newest rollout, and what it waits for", Args: cli.UpTo(1),
+		Use: "ls [STACK]", Short: "List each service's latest rollout and its status", Args: cli.UpTo(1),
 	}
 	services := map[string]*api.ServiceStatus{} // by id
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.Rollout, error) {
@@ -92,15 +92,15 @@ func rolloutWatch() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use: "watch STACK/SERVICE", Short: "Follow a service's rollout until it ends",
-		Long: `Show the ops of a rollout, its slots, what it waits for and what you can do
-about it, until it ends. Exit code 0: it succeeded. 1: it didn't, with the
-reason. Ctrl-C doesn't affect the rollout.`,
+		Long: `Show the ops of a rollout, its slots, what it is waiting for and what you can do
+about it, until it ends. Exits with 0 if the rollout succeeded; otherwise it
+prints the reason and exits with 1. Ctrl-C doesn't affect the rollout.`,
 		Args: cli.ServiceArg,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			return render.WatchRollout(cmd, client, args[0], output)
 		}),
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, or json: a line for each change")
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, or json for one line per change")
 	return cmd
 }
 
@@ -116,7 +116,7 @@ func rolloutSignal(name, short, long string) *cobra.Command {
 
 func rolloutNamedSignal() *cobra.Command {
 	return &cobra.Command{
-		Use: "signal STACK/SERVICE NAME", Short: "Send any signal that a strategy waits for, by its name",
+		Use: "signal STACK/SERVICE NAME", Short: "Send a named signal to a rollout's strategy",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cli.Exactly("a service, STACK/SERVICE", "a signal's name")(cmd, args); err != nil {
 				return err

@@ -20,8 +20,8 @@ import (
 func routeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "route", Short: "Inspect routes and their certificates, and configure CAs",
-		Long: `Routes lead the requests for a host name to a service. Playbooks declare them
-(` + "`orch doc route`" + `). The cluster gets and renews their certificates.`,
+		Long: `A route sends the requests for a hostname to a service. Playbooks declare routes
+(` + "`orch doc route`" + `). The cluster obtains and renews their certificates.`,
 	}
 	cmd.AddCommand(routeLs(), routeInspect(), routeRetry(), routeRenew(), routeRoot(), routeSettings(), routeCheck())
 	return cmd
@@ -60,7 +60,7 @@ func routeLs() *cobra.Command {
 
 func routeInspect() *cobra.Command {
 	return &cobra.Command{
-		Use: "inspect HOST", Short: "Print the routes of a host name, as JSON", Args: cli.Exactly("a host name"),
+		Use: "inspect HOST", Short: "Print a hostname's routes as JSON", Args: cli.Exactly("a hostname"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			all, err := fetchRoutes(cmd.Context(), client, nil)
 			if err != nil {
@@ -78,13 +78,12 @@ func routeInspect() *cobra.Command {
 func routeRetry() *cobra.Command {
 	return &cobra.Command{
 		Use: "retry HOST", Short: "Request a certificate now, despite earlier failures",
-		Args: cli.Exactly("a host name"),
-		Long: `Request the certificate of a host name now, instead of after the pause that
-follows a failure. CAs limit failed attempts: first correct the cause, which
-` + "`orch route ls`" + ` shows.`,
+		Args: cli.Exactly("a hostname"),
+		Long: `Request a hostname's certificate now instead of waiting for the next retry. CAs
+limit failed attempts, so first fix the cause, which ` + "`orch route ls`" + ` shows.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			_, err := client.RetryRoute(cmd.Context(), connect.NewRequest(&api.RetryRouteRequest{Host: args[0]}))
-			return cli.Report(cmd, err, "The certificate of %s is requested again: `orch route ls` shows the result.",
+			return cli.Report(cmd, err, "Requesting the certificate for %s again: `orch route ls` shows the result.",
 				args[0])
 		}),
 	}
@@ -92,14 +91,14 @@ follows a failure. CAs limit failed attempts: first correct the cause, which
 
 func routeRenew() *cobra.Command {
 	return &cobra.Command{
-		Use: "renew HOST", Short: "Replace a certificate and its key now", Args: cli.Exactly("a host name"),
-		Long: `Replace the certificate of a host name and its key now, for instance because the
+		Use: "renew HOST", Short: "Replace a certificate and its key now", Args: cli.Exactly("a hostname"),
+		Long: `Replace the certificate of a hostname and its key now, for instance because the
 key was exposed. The old certificate stays in use until the new one is issued.
-Certificates that expire are renewed without this command.`,
+Expiring certificates are renewed automatically.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			_, err := client.RenewRoute(cmd.Context(), connect.NewRequest(&api.RenewRouteRequest{Host: args[0]}))
 			return cli.Report(cmd, err,
-				"The certificate of %s is being replaced: `orch route ls` shows the result.", args[0])
+				"Replacing the certificate for %s: `orch route ls` shows the result.", args[0])
 		}),
 	}
 }
@@ -107,7 +106,7 @@ Certificates that expire are renewed without this command.`,
 func routeRoot() *cobra.Command {
 	return &cobra.Command{
 		Use: "root", Short: "Print the root certificate for tls = \"internal\"", Args: cli.Exactly(),
-		Long: `Print the root certificate of the cluster's own CA for host names, as PEM.
+		Long: `Print the root certificate of the cluster's own CA for hostnames, as PEM.
 Clients have to trust it to open routes with tls = "internal".`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 			r, err := client.GetRouteSettings(cmd.Context(), connect.NewRequest(&api.GetRouteSettingsRequest{}))
@@ -119,8 +118,8 @@ Clients have to trust it to open routes with tls = "internal".`,
 					return pem.Encode(cmd.OutOrStdout(), &pem.Block{Type: "CERTIFICATE", Bytes: i.Certificate})
 				}
 			}
-			return errors.New(`the cluster has no CA for host names yet: it is created for the first route with ` +
-				`tls = "internal"`)
+			return errors.New(
+				"the cluster has no CA for hostnames yet: it is created for the first route with tls = \"internal\"")
 		}),
 	}
 }

@@ -31,11 +31,12 @@ const (
 func routeCheck() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use: "check [HOST]", Short: "Check that DNS leads to the cluster, and that it answers", Args: cli.UpTo(1),
-		Long: `Check from here, for one host name or all, that DNS points to nodes of the
-cluster, and that these addresses answer by HTTP and by HTTPS with the right
-certificate. Also report nodes that can't listen on these ports. Exit code 0:
-all checks pass. 1: some fail; their lines say why and what to do.`,
+		Use: "check [HOST]", Short: "Check DNS, HTTP and HTTPS for routes", Args: cli.UpTo(1),
+		Long: `Check from this machine, for one hostname or all, that DNS points to nodes of
+the cluster, and that these addresses respond over HTTP, and over HTTPS with the
+right certificate. Also report nodes that can't listen on these ports. Exits
+with 0 if all checks pass, and with 1 if any fail; each failed check shows the
+cause and what to do.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		sites, err := fetchSites(cmd.Context(), client, args)
@@ -61,7 +62,7 @@ all checks pass. 1: some fail; their lines say why and what to do.`,
 			}
 		}
 		if wrong > 0 {
-			return cli.Exit(1, fmt.Sprintf("orch: %d of %d findings are wrong", wrong, len(all)))
+			return cli.Exit(1, fmt.Sprintf("orch: %d of %d checks failed", wrong, len(all)))
 		}
 		return nil
 	})

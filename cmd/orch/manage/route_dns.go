@@ -18,8 +18,8 @@ type dnsFlags struct{ server, key, keyFile, exec string }
 
 func (f *dnsFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.server, "dns-server", "", "`address` of the DNS server that takes dynamic updates "+
-		"(RFC 2136); \"\" for none")
+	flags.StringVar(&f.server, "dns-server", "",
+		"`address` of the DNS server that accepts dynamic updates (RFC 2136); \"\" for none")
 	flags.StringVar(&f.key, "dns-key", "", "`name` of the TSIG key for updates, if its file has none")
 	flags.StringVar(&f.keyFile, "dns-key-file", "", "`file` with the TSIG key (hmac-sha256), as tsig-keygen writes "+
 		"it, or only its secret")
@@ -55,7 +55,7 @@ func (f *dnsFlags) settings(cmd *cobra.Command) (*api.DnsSettings, error) {
 		s.KeyName = name
 	}
 	if s.KeyName == "" {
-		return nil, cli.Exit(2, fmt.Sprintf("orch: %s has no name of the key: add --dns-key", f.keyFile))
+		return nil, cli.Exit(2, fmt.Sprintf("orch: %s doesn't name the key: add --dns-key", f.keyFile))
 	}
 	s.Key = secret
 	return s, nil
@@ -77,12 +77,13 @@ func parseTSIG(text string) (name string, secret []byte, err error) {
 			name = m[1]
 		}
 		if m := tsigAlgorithm.FindStringSubmatch(text); m != nil && !strings.EqualFold(m[1], "hmac-sha256") {
-			return "", nil, fmt.Errorf("the key is for %s: create one for hmac-sha256, such as by `tsig-keygen %s`",
+			return "", nil, fmt.Errorf(
+				"the key is for %s: create one for hmac-sha256, for example with `tsig-keygen %s`",
 				m[1], name)
 		}
 	}
 	if secret, err = base64.StdEncoding.DecodeString(encoded); err != nil || len(secret) == 0 {
-		return "", nil, fmt.Errorf("it has no TSIG key: it should be as `tsig-keygen` writes it, or one line of base64")
+		return "", nil, fmt.Errorf("it has no TSIG key: expected the output of `tsig-keygen`, or one line of base64")
 	}
 	return name, secret, nil
 }

@@ -127,7 +127,7 @@ func (e edge) findings(s site, now time.Time) (all []routeFinding) {
 		if s.lookup != nil {
 			why = s.lookup.Error()
 		}
-		add("", "DNS", false, "%s; let it point to %s", why, e.pointTo())
+		add("", "DNS", false, "%s; point it to %s", why, e.pointTo())
 		return all
 	}
 	need := s.need()
@@ -139,15 +139,15 @@ func (e edge) findings(s site, now time.Time) (all []routeFinding) {
 		}
 		switch n := e.owner(a.address); {
 		case n == nil && (a.plain && a.http == nil || !a.plain && a.https == nil && problem == ""):
-			add(a.address, "DNS", true, "no node has this address, such as that of a load balancer")
+			add(a.address, "DNS", true, "no node has this address; it may be a load balancer's")
 		case n == nil:
-			add(a.address, "DNS", false, "no node has this address; let it point to %s, or to what forwards to them",
+			add(a.address, "DNS", false, "no node has this address; point it to %s, or to what forwards to them",
 				e.pointTo())
 		case n.Status != api.NodeUp:
 			add(a.address, "DNS", false, "%s is %s; start it, or remove the address", n.Name, n.Status)
 		case !api.ServesRoutes(n.Labels):
-			add(a.address, "DNS", false, "%s takes no requests for host names, as it has the label edge=no; let it "+
-				"point to %s", n.Name, e.pointTo())
+			add(a.address, "DNS", false,
+				"%s doesn't serve routes because it has the label edge=no; point it to %s", n.Name, e.pointTo())
 		case state.AgentSet(n) < need.Set:
 			add(a.address, "DNS", false, "%s has an older orch, without %s; run `orch upgrade`", n.Name, need.Feature)
 		default:
@@ -158,8 +158,8 @@ func (e edge) findings(s site, now time.Time) (all []routeFinding) {
 		case a.http != nil:
 			add(a.address, what, false, "%s", e.unanswered(a.address, http, a.http))
 		case a.response != nil:
-			add(a.address, what, false, "it takes requests, but doesn't respond: %v; `orch ps` shows whether the "+
-				"service is ready", a.response)
+			add(a.address, what, false,
+				"it accepts requests but doesn't respond: %v; `orch ps` shows whether the service is ready", a.response)
 		default:
 			add(a.address, what, true, "answers with status %d", a.status)
 		}
@@ -192,7 +192,7 @@ func (e edge) unanswered(address string, port uint32, err error) string {
 	if errors.As(err, &dial) {
 		err = dial.Err // without the address, which follows
 	}
-	return fmt.Sprintf("no answer from here: %v; allow TCP to %s in the firewalls between", err, at(address, port))
+	return fmt.Sprintf("no answer from here: %v; allow TCP to %s in the firewalls between them", err, at(address, port))
 }
 
 // at returns an address with a port.
@@ -207,7 +207,8 @@ func (s site) wrong(a seenAddress, now time.Time) string {
 	case status != nil && len(status.Digest) == 0:
 		return fmt.Sprintf("the cluster has no certificate for it yet, %s: %s", status.State, status.Reason)
 	case a.handshake != nil && s.passed():
-		return fmt.Sprintf("the service's tasks complete no TLS handshake: %v; `orch ps` shows whether they are ready",
+		return fmt.Sprintf(
+			"the service's tasks don't complete the TLS handshake: %v; `orch ps` shows whether they are ready",
 			a.handshake)
 	case a.handshake != nil:
 		return fmt.Sprintf("it presents no certificate: %v; is it another server?", a.handshake)
@@ -216,12 +217,12 @@ func (s site) wrong(a seenAddress, now time.Time) string {
 	sum := sha256.Sum256(leaf.Raw)
 	switch {
 	case status != nil && !bytes.Equal(status.Digest, sum[:]):
-		return fmt.Sprintf("it presents another certificate than the cluster's, for %s by %q; is it another server?",
+		return fmt.Sprintf("it presents a certificate that isn't the cluster's, for %s by %q; is it another server?",
 			strings.Join(leaf.DNSNames, ", "), leaf.Issuer.String())
 	case leaf.VerifyHostname(s.probe()) != nil:
 		return fmt.Sprintf("it presents a certificate for other names: %s", strings.Join(leaf.DNSNames, ", "))
 	case !leaf.NotAfter.After(now):
-		return "its certificate has expired on " + leaf.NotAfter.Local().Format(time.DateOnly)
+		return "its certificate expired on " + leaf.NotAfter.Local().Format(time.DateOnly)
 	}
 	return ""
 }

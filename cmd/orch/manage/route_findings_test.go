@@ -74,28 +74,28 @@ func TestRouteFindings(t *testing.T) {
 		want   string // one finding a line
 	}{
 		"no address": {valid, api.TLSAcme, nil,
-			"DNS WRONG DNS has no address for it; let it point to n1 (10.0.0.1) or n4 (10.0.0.4)"},
+			"DNS WRONG DNS has no address for it; point it to n1 (10.0.0.1) or n4 (10.0.0.4)"},
 		"works": {valid, api.TLSAcme, []seenAddress{{address: "10.0.0.1", status: 308, chain: right}},
 			"10.0.0.1 DNS ok n1\n10.0.0.1 port 80 ok answers with status 308\n" +
 				"10.0.0.1 port 443 ok certificate valid until 2027-01-02"},
 		"load balancer": {valid, api.TLSAcme, []seenAddress{{address: "10.9.0.1", status: 308, chain: right}},
-			"10.9.0.1 DNS ok no node has this address, such as that of a load balancer\n" +
+			"10.9.0.1 DNS ok no node has this address; it may be a load balancer's\n" +
 				"10.9.0.1 port 80 ok answers with status 308\n10.9.0.1 port 443 ok certificate valid until 2027-01-02"},
 		"foreign": {valid, api.TLSAcme, []seenAddress{{address: "10.9.0.1", status: 200, chain: other}},
-			"10.9.0.1 DNS WRONG no node has this address; let it point to n1 (10.0.0.1) or n4 (10.0.0.4), or to what " +
+			"10.9.0.1 DNS WRONG no node has this address; point it to n1 (10.0.0.1) or n4 (10.0.0.4), or to what " +
 				"forwards to them\n10.9.0.1 port 80 ok answers with status 200\n" +
-				"10.9.0.1 port 443 WRONG it presents another certificate than the cluster's, for other.test by " +
+				"10.9.0.1 port 443 WRONG it presents a certificate that isn't the cluster's, for other.test by " +
 				"\"CN=some CA\"; is it another server?"},
 		"down": {valid, api.TLSAcme, []seenAddress{{address: "10.0.0.2", http: refused, https: timeout}},
 			"10.0.0.2 DNS WRONG n2 is down; start it, or remove the address\n" +
 				"10.0.0.2 port 80 WRONG connection refused: nothing listens on 10.0.0.2:80, or a firewall refuses " +
 				"it\n10.0.0.2 port 443 WRONG no answer from here: i/o timeout; allow TCP to " +
-				"10.0.0.2:443 in the firewalls between"},
+				"10.0.0.2:443 in the firewalls between them"},
 		"no edge": {nil, api.TLSOff, []seenAddress{{address: "10.0.0.3", plain: true, status: 404}},
-			"10.0.0.3 DNS WRONG n3 takes no requests for host names, as it has the label edge=no; let it point to n1 " +
+			"10.0.0.3 DNS WRONG n3 doesn't serve routes because it has the label edge=no; point it to n1 " +
 				"(10.0.0.1) or n4 (10.0.0.4)\n10.0.0.3 port 80 ok answers with status 404"},
 		"no response": {nil, api.TLSOff, []seenAddress{{address: "10.0.0.1", plain: true, response: timeout}},
-			"10.0.0.1 DNS ok n1\n10.0.0.1 port 80 WRONG it takes requests, but doesn't respond: i/o timeout; `orch " +
+			"10.0.0.1 DNS ok n1\n10.0.0.1 port 80 WRONG it accepts requests but doesn't respond: i/o timeout; `orch " +
 				"ps` shows whether the service is ready"},
 		"closed": {valid, api.TLSAcme, []seenAddress{{address: "10.0.0.4", status: 308, https: refused}},
 			"10.0.0.4 DNS ok n4\n10.0.0.4 port 80 ok answers with status 308\n" +
@@ -111,7 +111,7 @@ func TestRouteFindings(t *testing.T) {
 		"passed through": {nil, api.TLSPassthrough,
 			[]seenAddress{{address: "10.0.0.1", status: 308, handshake: io.EOF}},
 			"10.0.0.1 DNS ok n1\n10.0.0.1 port 80 ok answers with status 308\n10.0.0.1 port 443 WRONG " +
-				"the service's tasks complete no TLS handshake: EOF; `orch ps` shows whether they are ready"},
+				"the service's tasks don't complete the TLS handshake: EOF; `orch ps` shows whether they are ready"},
 		"an older agent": {nil, api.TLSOff, []seenAddress{{address: "10.0.0.5", plain: true, status: 404}},
 			"10.0.0.5 DNS WRONG n5 has an older orch, without routes; run `orch upgrade`\n" +
 				"10.0.0.5 port 80 ok answers with status 404"},

@@ -27,17 +27,17 @@ type routeFlags struct {
 func routeSettings() *cobra.Command {
 	var f routeFlags
 	cmd := &cobra.Command{
-		Use: "settings", Short: "Show or change ports, CAs and trusted proxies of routes", Args: cli.Exactly(),
+		Use: "settings", Short: "Show or change the ports, CAs and trusted proxies for routes", Args: cli.Exactly(),
 		Long: `Show how the cluster serves routes, or change it with flags.
 
 CAs are tried in the order of --ca, which replaces the whole list. --ca-roots
 and --eab-* belong to the last --ca, or to the only CA; the others keep theirs.
 Using a CA means that you accept its terms of service.
 
-CAs verify wildcards, such as *.example.com, by a TXT record. The cluster
-creates and removes it by --dns-server or by --dns-exec, and then uses this for
-other names, too. The command is run on an engine, as
-COMMAND present|cleanup RECORD VALUE, like lego's provider "exec".`,
+CAs verify wildcards, such as *.example.com, with a TXT record. The cluster
+creates and removes the record through --dns-server or --dns-exec, and then uses
+the same method for other names. The command runs on an engine as
+` + "`COMMAND present|cleanup RECORD VALUE`" + `, like lego's "exec" provider.`,
 		Example: `  orch route settings --email ops@example.com
   orch route settings --ca https://ca.internal/acme/directory --ca-roots ca.pem
   orch route settings --dns-server ns1.example.com --dns-key-file orch.key`,
@@ -67,18 +67,18 @@ COMMAND present|cleanup RECORD VALUE, like lego's provider "exec".`,
 		})(cmd, args)
 	}
 	flags := cmd.Flags()
-	flags.Uint32Var(&f.httpPort, "http-port", 0, "`port` of every node for http:// requests (default 80)")
-	flags.Uint32Var(&f.httpsPort, "https-port", 0, "`port` of every node for https:// requests (default 443)")
-	flags.StringArrayVar(&f.cas, "ca", nil, "`URL` of a CA's ACME directory; repeat it for others to try after that")
+	flags.Uint32Var(&f.httpPort, "http-port", 0, "`port` on every node for http:// requests (default 80)")
+	flags.Uint32Var(&f.httpsPort, "https-port", 0, "`port` on every node for https:// requests (default 443)")
+	flags.StringArrayVar(&f.cas, "ca", nil, "`URL` of a CA's ACME directory; repeat it to add fallback CAs")
 	flags.StringVar(&f.roots, "ca-roots", "", "`file` with the root certificates that verify the CA's server, PEM")
 	flags.StringVar(&f.keyID, "eab-key-id", "", "`id` of the external account binding that the CA asks for")
 	flags.StringVar(&f.macFile, "eab-hmac-key-file", "", "`file` with the HMAC key of the external account binding, "+
 		"as the CA shows it")
-	flags.StringVar(&f.email, "email", "", "`address` at which CAs reach you")
-	flags.StringArrayVar(&f.proxies, "trusted-proxy", nil, "`address` or network of a load balancer whose "+
-		"X-Forwarded-For is believed; repeat it for others; \"\" for none")
-	flags.StringVar(&f.tracing.Url, "traces", "", "`URL` of an OpenTelemetry collector that gets spans of requests, "+
-		"by OTLP over HTTP; \"\" for none")
+	flags.StringVar(&f.email, "email", "", "email `address` where CAs can contact you")
+	flags.StringArrayVar(&f.proxies, "trusted-proxy", nil,
+		"`address` or network of a load balancer whose X-Forwarded-For is trusted; may be repeated; \"\" for none")
+	flags.StringVar(&f.tracing.Url, "traces", "",
+		"`URL` of an OpenTelemetry collector that receives request spans over OTLP/HTTP; \"\" for none")
 	flags.Uint32Var(&f.tracing.Percent, "traces-percent", 1, "`percentage` of the requests that start a trace")
 	f.dns.add(cmd)
 	cli.OutputFlag(cmd, &f.o)
@@ -140,7 +140,8 @@ func (f *routeFlags) directory(r *api.SetRouteSettingsRequest, now *api.RouteSet
 	}
 	if len(r.Directories) == 0 {
 		if len(now.Directories) > 1 {
-			return cli.Exit(2, "orch: there are several CAs: repeat --ca for each, that of --ca-roots or --eab-* last")
+			return cli.Exit(2, "orch: there are several CAs: repeat --ca for each, ending with the one that "+
+				"--ca-roots or --eab-* applies to")
 		}
 		r.Directories = []*api.AcmeDirectory{{Url: now.Directories[0].Url}}
 	}

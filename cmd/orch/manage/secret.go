@@ -20,7 +20,7 @@ func secretCommand() *cobra.Command {
 		Use: "secret", Short: "Create, rotate, list and remove secrets",
 		Long: `Secrets created here are for playbooks that declare them with external = True.
 Their values are encrypted in the log and on disk and can't be read back; tasks
-get them as files on tmpfs, or in their environment.`,
+receive them as files on tmpfs, or in their environment.`,
 	}
 	cmd.AddCommand(
 		secretCreate(), secretRotate(), secretWatch(), secretLs(), secretInspect(), secretRm(), secretRecipient(),
@@ -78,7 +78,7 @@ func secretLs() *cobra.Command {
 		return r.Msg.Secrets, nil
 	}
 	cmd.Long = `List secrets, without their values. VERSION identifies a value without revealing
-it. Earlier values are listed as long as a release may return to them.`
+it. Earlier values are listed as long as a rollback may need them.`
 	return clients.ListCommand(cmd, fetch, func(all []*api.SecretValue) *cli.Table {
 		t := &cli.Table{Header: []string{"NAME", "STACK", "VERSION", "AGE", "USED BY"}}
 		for _, s := range all {
@@ -128,7 +128,7 @@ func secretRm() *cobra.Command {
 		Use: "rm NAME", Short: "Remove a secret that no service uses", Args: cli.Exactly("a secret"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			_, err := client.RemoveSecret(cmd.Context(), connect.NewRequest(&api.RemoveSecretRequest{Name: args[0]}))
-			return cli.Report(cmd, err, "Secret %s is removed.", args[0])
+			return cli.Report(cmd, err, "Removed secret %s.", args[0])
 		}),
 	}
 }
@@ -136,10 +136,11 @@ func secretRm() *cobra.Command {
 func secretRecipient() *cobra.Command {
 	return &cobra.Command{
 		Use: "recipient STACK", Short: "Print the public key for a stack's encrypted files",
-		Long: `Print the public key with which age or SOPS encrypts files for a stack, also
-for one that isn't deployed yet. Such files can be in your repository; playbooks
-read them with secret(NAME, encrypted = FILE). Only the engines have the private
-key: to edit a file later, add a recipient of your own.`,
+		Long: `Print the public key that age or SOPS needs to encrypt files for a stack, even
+one that isn't deployed yet. You can commit the encrypted files to your
+repository; playbooks read them with secret(NAME, encrypted = FILE). Only the
+engines have the private key, so add a recipient of your own if you want to edit
+a file later.`,
 		Example: `  age -r $(orch secret recipient shop) -o token.age token.txt
   sops encrypt --age $(orch secret recipient shop) -i secrets.yaml`,
 		Args: cli.Exactly("a stack"),

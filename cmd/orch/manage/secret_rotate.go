@@ -21,14 +21,14 @@ func secretRotate() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use: "rotate NAME", Short: "Give a secret a new value, and update the services that use it",
-		Long: `Give a secret a new value. The services that use it get it as a new release:
-in the order of their dependencies, each by its update policy. If that fails,
-they return to the earlier value, which is then current again.
+		Long: `Give a secret a new value. The services that use it are updated in a new
+release, in dependency order, each according to its update policy. If that
+fails, they roll back and the previous value becomes current again.
 
-NAME is a secret of the cluster or, as STACK/NAME, of a stack. Generated secrets
+NAME is a cluster secret; use STACK/NAME for a stack's secret. Generated secrets
 get a new random value, unless --from is given. If several stacks use a secret,
-the cluster updates them one after the other, and continues if this command
-ends: ` + "`orch secret watch NAME`" + ` follows it again.`,
+the cluster updates them one after the other, even if this command exits;
+` + "`orch secret watch NAME`" + ` follows it again.`,
 		Example: "  orch secret rotate api-token --from token.txt\n  orch secret rotate shop/db-password",
 		Args:    cli.Exactly("a secret"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -76,7 +76,7 @@ func printRotation(cmd *cobra.Command, name string, plan *api.RotateSecretRespon
 	}
 	switch {
 	case changes == 0 && plan.Digest == plan.Replaced:
-		fmt.Fprintf(out, "Secret %s has this value already.\n", name)
+		fmt.Fprintf(out, "Secret %s already has this value.\n", name)
 	case changes == 0:
 		fmt.Fprintf(out, "No service uses secret %s.\n", name)
 	}
@@ -145,12 +145,12 @@ func isRolledBack(ctx context.Context, client clients.Cluster, a *api.ApplyRespo
 
 func reportRotated(cmd *cobra.Command, name, digest string, changed bool) error {
 	if !changed {
-		return cli.Report(cmd, nil, "Secret %s has this value already: nothing was changed.", name)
+		return cli.Report(cmd, nil, "Secret %s already has this value: nothing was changed.", name)
 	}
 	return cli.Report(cmd, nil, "Secret %s has its new value, version %s.", name, render.ShortDigest(digest))
 }
 
 func reportReturned(cmd *cobra.Command, name, digest string) {
-	fmt.Fprintf(cmd.ErrOrStderr(), "Secret %s has its earlier value again, version %s.\n",
+	fmt.Fprintf(cmd.ErrOrStderr(), "Secret %s is back to its previous value, version %s.\n",
 		name, render.ShortDigest(digest))
 }

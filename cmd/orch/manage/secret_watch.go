@@ -84,7 +84,7 @@ func (f *rotationFollower) deadline() time.Time {
 func (f *rotationFollower) followStep(i int) error {
 	step, deadline := f.status.Rotation.Steps[i], f.deadline()
 	if step.Phase == api.PhaseRollback {
-		fmt.Fprintf(f.OutOrStdout(), "Stack %s returns to the earlier value.\n", step.Stack)
+		fmt.Fprintf(f.OutOrStdout(), "Rolling stack %s back to the previous value.\n", step.Stack)
 	}
 	var failure error
 	if !step.Refused {
@@ -130,8 +130,8 @@ func (f *rotationFollower) await(deadline time.Time, seen error, is func(*api.Se
 		fmt.Fprintf(f.ErrOrStderr(), "The %s.\n", continues)
 		return cmp.Or(seen, err)
 	case f.status.Rotation.Number != f.started.Number:
-		return fmt.Errorf("a newer rotation of secret %s, started by %s, took the place of this one: "+
-			"`orch secret watch %s` follows it", name, f.status.Rotation.By, name)
+		return fmt.Errorf("a newer rotation of secret %s, started by %s, replaced this one: `orch secret "+
+			"watch %s` follows it", name, f.status.Rotation.By, name)
 	}
 	return nil
 }
@@ -155,8 +155,8 @@ func (f *rotationFollower) result(r *api.SecretRotation) error {
 		if f.cause != nil {
 			f.printError(f.cause)
 		}
-		return fmt.Errorf("secret %s got another value meanwhile, which ended its rotation: "+
-			"`orch secret ls` shows which services use which version", r.Name)
+		return fmt.Errorf("secret %s was given another value in the meantime, which ended its rotation: `orch secret "+
+			"ls` shows which services use which version", r.Name)
 	case r.Phase == api.PhaseRollback:
 		reportReturned(f.Command, r.Name, r.Replaced)
 		if len(keep) > 0 {
@@ -164,8 +164,8 @@ func (f *rotationFollower) result(r *api.SecretRotation) error {
 				"They get the earlier one with their next release.\n", r.Name, strings.Join(keep, ", "))
 		}
 	case len(r.Pending) > 0:
-		fmt.Fprintf(f.ErrOrStderr(), "Stacks that may still use the earlier value of secret %s: %s. "+
-			"Type the command again to update them.\n", r.Name, strings.Join(r.Pending, ", "))
+		fmt.Fprintf(f.ErrOrStderr(), "Stacks that may still use the earlier value of secret %s: %s. Run the command "+
+			"again to update them.\n", r.Name, strings.Join(r.Pending, ", "))
 	}
 	return f.cause
 }

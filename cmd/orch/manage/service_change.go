@@ -20,7 +20,7 @@ func serviceScale() *cobra.Command {
 		Use: "scale STACK/SERVICE=REPLICAS...", Short: "Change the number of replicas of services",
 		Long: `Change the number of replicas of services; no running task is restarted.
 Services of one stack change together, as one release. The next ` + "`orch run`" + `
-returns to the numbers of the playbook: ` + "`orch plan`" + ` shows it.`,
+restores the playbook's replica counts, as ` + "`orch plan`" + ` shows.`,
 		Example: "  orch service scale shop/web=5\n  orch service scale shop/web=5 shop/db=2",
 		Args:    cli.AtLeastOne("STACK/SERVICE=REPLICAS"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -77,7 +77,7 @@ func scaleRequests(args []string) ([]*api.ScaleServiceRequest, error) {
 func serviceRestart() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use: "restart STACK/SERVICE", Short: "Replace all tasks of a service, by its update policy",
+		Use: "restart STACK/SERVICE", Short: "Restart a service's tasks using its update policy",
 		Args: cli.ServiceArg,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			request := &api.RestartServiceRequest{Service: args[0]}

@@ -23,12 +23,12 @@ func serviceSet() *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use: "set STACK/SERVICE PATH=VALUE...", Short: "Change any field of a service",
-		Long: `Change fields of a service, as a release of its stack. PATH is that of a field
-as ` + "`orch plan`" + ` shows it, and VALUE is JSON, a text or a duration; without a
+		Long: `Change fields of a service, as a release of its stack. PATH is the field's path
+as ` + "`orch plan`" + ` shows it, and VALUE is JSON, a string or a duration; without a
 value, the field is removed. ` + "`orch service inspect`" + ` shows all fields under
 "spec".
 
-The next ` + "`orch run`" + ` returns to what the playbook declares.`,
+The next ` + "`orch run`" + ` restores what the playbook declares.`,
 		Example: `  orch service set shop/web task.image=nginx:1.31 'task.env[LEVEL]=debug'
   orch service set shop/web task.stop_grace=30s 'task.env[LEVEL]='`,
 		Args: cobra.ArbitraryArgs,
@@ -103,12 +103,12 @@ func serviceUpdate() *cobra.Command {
 	var timeout time.Duration
 	var dry bool
 	cmd := &cobra.Command{
-		Use: "update STACK/SERVICE", Short: "Change a service by flags, like docker service update",
+		Use: "update STACK/SERVICE", Short: "Change a service with flags, like docker service update",
 		Args: cli.ServiceArg,
-		Long: `Change a service by the flags of ` + "`docker service update`" + `, as a release of its
-stack: by its update policy, and rolled back if it fails. ` + "`orch service set`" + `
-changes any other field. The next ` + "`orch run`" + ` returns to what the playbook
-declares.`,
+		Long: `Change a service with the flags of ` + "`docker service update`" + `. The change is a new
+release of its stack: it follows the service's update policy and is rolled back
+if it fails. ` + "`orch service set`" + ` changes any other field. The next ` + "`orch run`" + `
+restores what the playbook declares.`,
 		Example: `  orch service update shop/web --image nginx:1.31
   orch service update shop/web --env-add LEVEL=debug --limit-memory 512M`,
 	}
@@ -137,14 +137,14 @@ declares.`,
 	flags.StringArrayVar(&f.constraintAdd, "constraint-add", nil, "add a `constraint`, such as node.labels.disk==ssd")
 	flags.StringArrayVar(&f.constraintRm, "constraint-rm", nil, "remove a `constraint`")
 	flags.StringArrayVar(&f.publishAdd, "publish-add", nil, "publish a `port`, such as 8080:80")
-	flags.StringArrayVar(&f.publishRm, "publish-rm", nil, "close a published `port`, given by that of the tasks")
+	flags.StringArrayVar(&f.publishRm, "publish-rm", nil, "remove a published `port`, identified by its target port")
 	flags.Int32("replicas", 0, "`number` of tasks")
 	flags.String("user", "", "`user` to run as")
 	flags.String("workdir", "", "`folder` to run in")
-	flags.String("limit-cpu", "", "`number` of CPUs that a task may use at most; 0: no limit")
-	flags.String("limit-memory", "", "`bytes` of memory that a task may use at most, such as 512M")
-	flags.String("reserve-cpu", "", "`number` of CPUs that a node must have free for a task")
-	flags.String("reserve-memory", "", "`bytes` of memory that a node must have free for a task")
+	flags.String("limit-cpu", "", "maximum `number` of CPUs per task; 0: no limit")
+	flags.String("limit-memory", "", "maximum `bytes` of memory per task, such as 512M")
+	flags.String("reserve-cpu", "", "`number` of CPUs to reserve per task")
+	flags.String("reserve-memory", "", "`bytes` of memory to reserve per task")
 	flags.String("update-parallelism", "", "`number` of tasks that an update replaces at once")
 	flags.String("update-delay", "", "`time` between the steps of an update, such as 10s")
 	timeoutFlag(cmd, &timeout)

@@ -41,7 +41,7 @@ func stackLs() *cobra.Command {
 
 func stackReleases() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "releases STACK", Short: "List the releases that are kept (10), newest first",
+		Use: "releases STACK", Short: "List a stack's last 10 releases, newest first",
 		Args: cli.Exactly("a stack"),
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.Release, error) {

@@ -19,9 +19,9 @@ import (
 func stackStop() *cobra.Command {
 	return &cobra.Command{
 		Use: "stop STACK", Short: "Stop a stack's tasks and keep its releases",
-		Long: `Stop all tasks of a stack; services stop before those that they depend on.
-Releases, secrets and volumes are kept: ` + "`orch stack start`" + ` or the next
-` + "`orch run`" + ` starts the stack again.`,
+		Long: `Stop all tasks of a stack; services stop before their dependencies. Releases,
+secrets and volumes are kept: ` + "`orch stack start`" + ` or the next ` + "`orch run`" + ` starts
+the stack again.`,
 		Args: cli.Exactly("a stack"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			err := endStack(cmd, client, &api.SetStackRequest{Name: args[0], Action: api.StackStop})
@@ -51,8 +51,8 @@ func stackRm() *cobra.Command {
 	var yes, force bool
 	cmd := &cobra.Command{
 		Use: "rm STACK", Short: "Remove a stack: its tasks, networks and releases",
-		Long: `Stop the tasks of a stack and delete it with its releases and secrets. A network
-that services of other stacks are on keeps the stack from being removed. Asks
+		Long: `Stop the tasks of a stack and delete it with its releases and secrets. A stack
+can't be removed while services in other stacks use one of its networks. Asks
 for confirmation on a terminal.
 
 Volumes are kept; those declared with on_remove = "delete" go to the trash for
@@ -85,7 +85,7 @@ so that a database still accepts its password when the stack is deployed again.`
 
 // forceFlag adds --force to a command that removes services.
 func forceFlag(cmd *cobra.Command, force *bool) {
-	cmd.Flags().BoolVar(force, "force", false, "remove even what services of other stacks refer to")
+	cmd.Flags().BoolVar(force, "force", false, "remove it even if services in other stacks refer to it")
 }
 
 // removalQuestion returns the question before a stack is removed. It names the volumes that go to the trash.
@@ -178,7 +178,7 @@ func endStack(cmd *cobra.Command, client clients.Cluster, request *api.SetStackR
 
 // timeoutFlag adds --timeout to a command that waits for a release.
 func timeoutFlag(cmd *cobra.Command, timeout *time.Duration) {
-	cmd.Flags().DurationVar(timeout, "timeout", 10*time.Minute, "give up waiting after this `time`; 0: never")
+	cmd.Flags().DurationVar(timeout, "timeout", 10*time.Minute, "stop waiting after this `time`; 0 waits forever")
 }
 
 // follow prints the progress of a new release until it has converged. It returns at once if the stack is stopped.

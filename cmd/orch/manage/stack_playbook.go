@@ -49,7 +49,7 @@ there.`,
 		_, err = cmd.OutOrStdout().Write(files[r.Msg.Bundle.Root])
 		return err
 	})
-	cmd.Flags().Uint64Var(&release, "release", 0, "that of this `release` instead of the newest")
+	cmd.Flags().Uint64Var(&release, "release", 0, "print the playbook of this `release` instead of the latest")
 	cmd.Flags().StringVar(&dir, "dir", "", "write all files to this `folder`, which must be new or empty")
 	return cmd
 }

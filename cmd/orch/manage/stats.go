@@ -18,11 +18,11 @@ import (
 func statsCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use: "stats [STACK | STACK/SERVICE]", Short: "Show what nodes and tasks used during the last hour",
+		Use: "stats [STACK | STACK/SERVICE]", Short: "Show CPU and memory usage over the last hour",
 		Args: cli.UpTo(1),
-		Long: `Show the CPUs and the memory that nodes and tasks used during the last hour: the
-mean, the most, and a curve from then until now. Nodes keep this in memory, as
-means of 15 seconds. ` + "`orch top`" + ` shows what is used now.`,
+		Long: `Show the CPU and memory usage of nodes and tasks over the last hour: the
+average, the peak and a graph. Nodes keep this history in memory as 15-second
+averages. ` + "`orch top`" + ` shows current usage.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request := &api.GetUsageRequest{Stack: strings.Join(args, ""), History: true}
@@ -37,7 +37,7 @@ means of 15 seconds. ` + "`orch top`" + ` shows what is used now.`,
 			return cli.PrintMessage(cmd, r.Msg)
 		}
 		for _, node := range slices.Sorted(maps.Keys(r.Msg.Silent)) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "Node %s doesn't answer: %s\n", node, r.Msg.Silent[node])
+			fmt.Fprintf(cmd.ErrOrStderr(), "Node %s is not responding: %s\n", node, r.Msg.Silent[node])
 		}
 		t := &cli.Table{Header: []string{"NODE / TASK", "CPUS", "MOST", "LAST HOUR", "MEM", "MOST", "LAST HOUR"}}
 		var tasks []*api.TaskUsage

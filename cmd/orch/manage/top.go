@@ -26,16 +26,18 @@ func topCommand() *cobra.Command {
 	var output, order string
 	var once bool
 	cmd := &cobra.Command{
-		Use: "top [STACK | STACK/SERVICE]", Short: "Show what nodes, services and tasks use", Args: cli.UpTo(1),
+		Use: "top [STACK | STACK/SERVICE]", Short: "Show live resource usage of nodes, " +
+			"services and tasks", Args: cli.UpTo(1),
 		Long: `Show the CPU, memory, network and disk that nodes, services and tasks use, and
 the requests to services, refreshed every second. The keys c, m, r and n sort by
 CPU, memory, requests and name; / filters by name, the arrows scroll, q quits.
 Without a terminal, or with --once, it measures for one second and exits.
 
-CPU % is 100 for one CPU of a task or a service, and for all CPUs of a node. MEM
-leaves out files in the page cache that weren't used recently. A task includes
-its sidecars, and has no RECV/S and SENT/S if it uses the network of its host.
-REQUESTS/S are those by published ports and routes; of tcp, connections.`,
+For a task or service, a CPU % of 100 is one CPU; for a node, it is all CPUs.
+MEM excludes files in the page cache that weren't used recently. A task's
+figures include its sidecars; a task on the host's network has no RECV/S or
+SENT/S. REQUESTS/S counts requests through published ports and routes, or
+connections for TCP ports.`,
 		Example: `  orch top
   orch top shop --sort memory
   orch top shop/web -o json | jq .services[0].p99_seconds`,

@@ -73,7 +73,7 @@ func loadText(l *load.Load, room int, wide bool) string {
 	}
 	var out strings.Builder
 	for _, node := range slices.Sorted(maps.Keys(l.Silent)) {
-		fmt.Fprintf(&out, "Node %s doesn't answer: %s\n", node, l.Silent[node])
+		fmt.Fprintf(&out, "Node %s is not responding: %s\n", node, l.Silent[node])
 	}
 	tables := slices.DeleteFunc([][][]string{nodes, services, tasks}, func(t [][]string) bool { return len(t) == 1 })
 	longest := math.MaxInt

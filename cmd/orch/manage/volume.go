@@ -43,8 +43,8 @@ func fetchVolumes(
 		return nil, err
 	}
 	for _, node := range slices.Sorted(maps.Keys(r.Msg.Silent)) {
-		fmt.Fprintf(term.To(os.Stderr), "orch: node %s doesn't answer (%s): the list of its volumes may be "+
-			"incomplete\n", node, r.Msg.Silent[node])
+		fmt.Fprintf(term.To(os.Stderr), "orch: node %s is not responding (%s): the list of its volumes "+
+			"may be incomplete\n", node, r.Msg.Silent[node])
 	}
 	return r.Msg.Volumes, nil
 }
@@ -54,8 +54,8 @@ func volumeLs() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls [STACK]", Short: "List volumes, their nodes and what uses them", Args: cli.UpTo(1),
 		Long: `List each copy of a volume with its node, its size and its state. If tasks can't
-use a volume, WHY says what is wrong and which command resolves it. A folder of
-a host that tasks write to is listed by its stack and path: shop//srv/data.
+use a volume, WHY says what is wrong and which command resolves it. A host
+folder that tasks write to is listed by its stack and path: shop//srv/data.
 
 --trash lists removed and replaced copies instead, with the reason and the time
 until which ` + "`orch volume undelete`" + ` can restore them.`,

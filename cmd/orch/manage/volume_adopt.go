@@ -27,10 +27,10 @@ func volumeAdopt() *cobra.Command {
 		},
 	}.command(&cobra.Command{
 		Use: "adopt STACK/VOLUME", Short: "Use data that a node already has for a volume",
-		Long: `Make a copy that a node holds the data of its volume. Tasks wait for this if you
-have created the volume yourself under orch's name for it, such as from a
-backup, or if several copies could be the right one. A copy that it replaces
-goes to the trash.
+		Long: `Use a copy that already exists on a node as the volume's data. Tasks wait for
+this if you have created the volume yourself under orch's name for it, such as
+from a backup, or if several copies could be the right one. A copy that it
+replaces goes to the trash.
 
 If you have moved a folder or an external volume by hand, --node says where it
 is now. Shows what is adopted and asks for confirmation; without a terminal, it

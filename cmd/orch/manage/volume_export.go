@@ -26,9 +26,10 @@ func volumeExport() *cobra.Command {
 	var force bool
 	archive := &api.TunnelArchive{}
 	cmd := &cobra.Command{
-		Use: "export STACK/VOLUME [FILE|-]", Short: "Write the files of a volume as a tar archive", Args: archiveArgs,
-		Long: `Write the files of a volume as a tar archive, to FILE or to standard output. A
-FILE that ends in .gz or .tgz is compressed. It appears once it is complete.
+		Use: "export STACK/VOLUME [FILE|-]", Short: "Export a volume as a tar archive", Args: archiveArgs,
+		Long: `Export a volume's files as a tar archive, to FILE or to standard output. A FILE
+that ends in .gz or .tgz is compressed. The file appears only once it is
+complete.
 
 Tasks keep running. While one writes to the volume, the archive is not a
 consistent backup of a database: stop the stack first, or use the database's own
@@ -69,8 +70,9 @@ tool with ` + "`orch exec`" + `.`,
 		if live {
 			stack, _, _ := strings.Cut(id, "/")
 			fmt.Fprintf(cmd.ErrOrStderr(), "orch: volume %s was in use during the export, so the archive is not a "+
-				"consistent backup of a database. For one, export between `orch stack stop %s` and `orch stack start "+
-				"%[2]s`, or run the database's own tool, such as pg_dump, with `orch exec`.\n", id, stack)
+				"consistent backup of a database. For a consistent one, export between `orch stack stop %s` and "+
+				"`orch stack start %[2]s`, or run the database's own tool, such as pg_dump, "+
+				"with `orch exec`.\n", id, stack)
 		}
 		if file != "-" {
 			fmt.Fprintf(cmd.ErrOrStderr(), "Exported volume %s from %s to %s (%s).\n",
@@ -79,7 +81,7 @@ tool with ` + "`orch exec`" + `.`,
 		return nil
 	})
 	cmd.Flags().StringVar(&archive.Node, "node", "", "the copy on this `node`, if several have one")
-	cmd.Flags().Uint64Var(&generation, "generation", 0, "the generation with this `number`, also from the trash")
+	cmd.Flags().Uint64Var(&generation, "generation", 0, "the generation with this `number`, even if it is in the trash")
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "replace FILE if it exists")
 	return cmd
 }

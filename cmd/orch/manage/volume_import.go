@@ -26,14 +26,14 @@ func volumeImport() *cobra.Command {
 	var node string
 	var yes bool
 	cmd := &cobra.Command{
-		Use: "import STACK/VOLUME [FILE|-]", Short: "Replace the files of a volume with those of a tar archive",
+		Use: "import STACK/VOLUME [FILE|-]", Short: "Replace a volume's files with the contents of a tar archive",
 		Args: archiveArgs,
-		Long: `Replace the files of a volume with those of a tar archive, from FILE or from
+		Long: `Replace a volume's files with the contents of a tar archive, from FILE or from
 standard input. The archive may be compressed with gzip.
 
-It is unpacked beside the present data while the tasks run. Only when all of it
-has arrived are they restarted on it, and the old data goes to the trash. Asks
-for confirmation; without a terminal, it needs --yes.`,
+The archive is unpacked next to the current data while the tasks keep running.
+Once it is complete, the tasks restart on the new data and the old data goes to
+the trash. Asks for confirmation; without a terminal, it needs --yes.`,
 		Example: `  orch volume import shop/data data.tar.gz
   tar -C files -c . | orch volume import shop/data --yes
   orch volume import shop/data data.tar --node n2`,
@@ -114,7 +114,7 @@ func openArchive(file io.Reader) (io.Reader, error) {
 	case err == io.EOF:
 		return nil, errors.New("it has no files")
 	case len(start) < block || errors.Is(err, tar.ErrHeader):
-		return nil, errors.New("it is not a tar archive; decompress other formats than gzip first")
+		return nil, errors.New("it is not a tar archive; decompress formats other than gzip first")
 	}
 	return in, nil
 }
@@ -206,7 +206,7 @@ func (r readErrors) Read(p []byte) (int, error) {
 	n, err := r.r.Read(p)
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		err = readError{errors.New("the archive is cut short")}
+		err = readError{errors.New("the archive is truncated")}
 	case err != nil && err != io.EOF:
 		err = readError{fmt.Errorf("cannot read the archive: %w", err)}
 	}

@@ -32,11 +32,12 @@ The data is copied while the tasks run. Then they are stopped, the last changes
 are copied, and they start on the new node. If anything fails before that start,
 they run again where they were. The old copy goes to the trash.
 
-While the stop is expected to take longer than --max-stop, the move waits and
-says so. Run the command again with a higher limit to let it continue.
+If the tasks are expected to be stopped for longer than --max-stop, the move
+waits and says so. Run the command again with a higher limit to let it continue.
 
 The cluster carries the move out, so Ctrl-C only stops watching it. The same
-command follows it again. Exit code 0: moved. 1: failed, cancelled or refused.`,
+command follows it again. Exits with 0 if the volume was moved, and with 1 if
+the move failed, was cancelled or was refused.`,
 		Example: "  orch volume move shop/data n2\n  orch volume move shop/data n2 --max-stop 2m\n" +
 			"  orch volume move shop/data --cancel",
 		Args: o.check,
@@ -53,7 +54,7 @@ command follows it again. Exit code 0: moved. 1: failed, cancelled or refused.`,
 	cmd.Flags().Var(&o.maxStop, "max-stop", "longest `time` that the tasks may be stopped (default 20s)")
 	cmd.Flags().BoolVar(&o.cancel, "cancel", false, "cancel the volume's move or import; the data stays where it is")
 	cmd.Flags().BoolVarP(&o.detach, "detach", "d", false, "start the move and don't wait for it")
-	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json: a stream of events, one a line")
+	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json for one event per line")
 	cli.YesFlag(cmd, &o.yes)
 	return cmd
 }
@@ -124,7 +125,7 @@ func (o *moveOptions) cancelOperation(cmd *cobra.Command, client clients.Cluster
 	}
 	for _, v := range r.Msg.Volumes {
 		if !v.InTrash() {
-			fmt.Fprintf(cmd.OutOrStdout(), "The %s of %s is cancelled: its data stays on %s.\n",
+			fmt.Fprintf(cmd.OutOrStdout(), "Cancelled the %s of %s: its data stays on %s.\n",
 				v.Operation.GetKind(), v.Id, v.NodeName)
 		}
 	}

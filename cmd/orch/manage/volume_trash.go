@@ -26,8 +26,8 @@ deleted after 48 hours; until then, ` + "`orch volume undelete`" + ` restores it
 while a service declares the volume. Asks for confirmation; without a terminal,
 it needs --yes.
 
-orch never deletes a folder of a host or an external volume: it only stops
-keeping track of it.`,
+orch never deletes a host folder or an external volume: it only stops keeping
+track of it.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		id, where := args[0], "every node that has it"
@@ -71,7 +71,7 @@ func printRemoved(out io.Writer, request *api.RemoveVolumeRequest, r *api.Remove
 			request.Volume, strings.Join(trashed, ", "), untilText(r.Until), nodeFlag(request.Node))
 	}
 	if len(deleted) > 0 {
-		fmt.Fprintf(out, "Volume %s is deleted on %s.\n", request.Volume, strings.Join(deleted, ", "))
+		fmt.Fprintf(out, "Deleted volume %s on %s.\n", request.Volume, strings.Join(deleted, ", "))
 	}
 	if len(r.Forgotten) > 0 {
 		fmt.Fprintf(out, "Volume %s is no longer tracked on %s; nothing was deleted there.\n",
@@ -93,7 +93,7 @@ func volumeUndelete() *cobra.Command {
 			if row.InTrash() {
 				return replacedResult(row)
 			}
-			return fmt.Sprintf("Volume %s is restored on %s.", row.Id, row.NodeName)
+			return fmt.Sprintf("Restored volume %s on %s.", row.Id, row.NodeName)
 		},
 	}.command(&cobra.Command{
 		Use: "undelete STACK/VOLUME", Short: "Restore a volume from the trash",
@@ -117,10 +117,10 @@ func volumePurge() *cobra.Command {
 			return text + "It can't be undone. Delete the data?"
 		},
 		result: func(row *api.Volume) string {
-			return fmt.Sprintf("Deleting the copy of %s in the trash on %s for good.", row.Id, row.NodeName)
+			return fmt.Sprintf("Permanently deleting the copy of %s in the trash on %s.", row.Id, row.NodeName)
 		},
 	}.command(&cobra.Command{
-		Use: "purge STACK/VOLUME", Short: "Delete a volume in the trash for good",
+		Use: "purge STACK/VOLUME", Short: "Permanently delete a volume from the trash",
 		Long: `Delete a copy that ` + "`orch volume ls --trash`" + ` lists before its time is up, to
 free its space. This can't be undone, and only admins may do it. Asks for
 confirmation; without a terminal, it needs --yes.`,

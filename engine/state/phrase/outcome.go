@@ -1,0 +1,23 @@
+package phrase
+
+import "orch/engine/api"
+
+// Outcome returns the outcome of a rollout or a release as the rest of a sentence about it, as in "release 2 " +
+// "was rolled back". It is for errors and output, not for rows.
+func Outcome(outcome string) string {
+	switch outcome {
+	case "":
+		return "is in progress"
+	case api.OutcomeSucceeded:
+		return "succeeded"
+	case api.OutcomeFailed:
+		return "failed"
+	case api.OutcomePaused:
+		return "is paused"
+	case api.OutcomeNeedsOperator:
+		return "needs an operator"
+	case api.OutcomeRolledBack:
+		return "was rolled back"
+	}
+	return "was " + outcome
+}
