@@ -13,7 +13,7 @@ import (
 
 // TestDocument compares the last table of the manual with that of the code. With -rewrite, it writes the table anew.
 func TestDocument(t *testing.T) {
-	const file, head = "../../docs/compose.md", "| key | instead |\n|---|---|\n"
+	const file, head = "../../docs/compose.md", "| Key | What to do instead |\n|---|---|\n"
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
