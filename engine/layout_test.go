@@ -29,6 +29,7 @@ var may = map[string][]string{
 	"internal/sizelimit":  {},
 	"internal/spelling":   {},
 	"internal/timeline":   {"internal/wake"},
+	"internal/unixsocket": {},
 	"internal/wake":       {},
 
 	"engine/api":            {},
@@ -168,7 +169,7 @@ var may = map[string][]string{
 	"agent/dataplane/proxy": {
 		"engine/api", "engine/api/apiconnect", "agent/dataplane/ingress", "agent/dataplane/relay",
 		"agent/dataplane/meshrelay", "agent/dataplane/dns", "agent/dataplane/sockets", "agent/dataplane/accesslog",
-		"agent/dataplane/tracing", "agent/detached", "agent/task",
+		"agent/dataplane/tracing", "agent/detached", "agent/task", "internal/unixsocket",
 	},
 	"agent/dataplane/relay":     {},
 	"agent/dataplane/rules":     {"engine/api"},

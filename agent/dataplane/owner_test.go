@@ -12,8 +12,8 @@ import (
 	"github.com/vishvananda/netns"
 
 	"orch/agent/dataplane/proxy"
-	"orch/agent/dataplane/sockets"
 	"orch/engine/api"
+	"orch/internal/unixsocket"
 )
 
 func TestMain(m *testing.M) {
@@ -50,7 +50,7 @@ func leaveProxy(t *testing.T, dir string) (answers func() bool) {
 		t.Fatal(err)
 	}
 	return func() bool {
-		c, err := sockets.DialUnix(t.Context(), "unix", other, "1.sock")
+		c, err := unixsocket.Dial(t.Context(), "unix", other, "1.sock")
 		return err == nil && c.Close() == nil
 	}
 }

@@ -1,3 +1,5 @@
+//go:build linux
+
 package taskcopy
 
 import (
@@ -139,14 +141,6 @@ func (j job) do(in io.Reader, out io.Writer) error {
 
 // ErrUnknownStep is the error for a step that a later version has added.
 var ErrUnknownStep = errors.New("the agent of the task's node is too old for this copy: upgrade it")
-
-// Dotted returns a name as it is in the archives of tasks, which start with "./" like those of tar.
-func Dotted(name string) string {
-	if name == "." {
-		return name
-	}
-	return "./" + name
-}
 
 // confine makes the container's root folder that of this process, so that no link leads out of it. The calling
 // goroutine only keeps root's rights on files: with others, links in /proc could lead to the host's.

@@ -136,7 +136,7 @@ func (p packer) addFile(path, name string) error {
 		return fmt.Errorf("%s was replaced while it was copied: try again", path)
 	}
 	if st := info.Sys().(*syscall.Stat_t); st.Nlink > 1 {
-		id := inode{st.Dev, st.Ino}
+		id := inode{uint64(st.Dev), st.Ino} // Dev is an int32 on macOS
 		if first, ok := p.linked[id]; ok {
 			return p.header(name, first, info)
 		}

@@ -122,3 +122,11 @@ func plain(path string, err error) error {
 	}
 	return fmt.Errorf("%s: %w", path, err)
 }
+
+// Dotted returns a name as it is in the archives of tasks, which start with "./" like those of tar.
+func Dotted(name string) string {
+	if name == "." {
+		return name
+	}
+	return "./" + name
+}

@@ -11,15 +11,8 @@ import (
 	"runtime/debug"
 	"syscall"
 
-	"orch/agent/dataplane/proxy"
-	"orch/agent/dataplane/wireguard"
-	"orch/agent/detached"
-	"orch/agent/process"
-	"orch/agent/taskcopy"
-	"orch/agent/volume/transfer"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/daemon"
 	"orch/cmd/internal/term"
 	"orch/cmd/orch/cluster"
 	"orch/cmd/orch/language"
@@ -27,27 +20,14 @@ import (
 )
 
 func main() {
-	detached.CloseOnExec()
+	closeOnExec()
 	os.Args, language.InChild = eval.Bound(os.Args)
 	// The following are child processes of orch. They start without building the commands.
 	if eval.IsChild(os.Args) {
 		eval.ChildMain(language.Program())
 		return
 	}
-	if wireguard.IsMesh(os.Args) {
-		wireguard.Main()
-	}
-	if proxy.Is(os.Args) {
-		daemon.ProxyMain()
-	}
-	if transfer.Is(os.Args) {
-		transfer.Main()
-	}
-	if taskcopy.Is(os.Args) {
-		taskcopy.Main()
-	}
-	if process.IsShim(os.Args) {
-		process.ShimMain()
+	if runNodeChild() {
 		return
 	}
 	if len(os.Args) > 1 && os.Args[1] == "eval" {

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"orch/agent/dataplane/sockets"
+	"orch/internal/unixsocket"
 	"orch/internal/wake"
 )
 
@@ -23,7 +23,7 @@ func dialAgent(ctx context.Context, dir, node string) (net.Conn, error) {
 	if len(node) > math.MaxUint8 {
 		return nil, errors.New("the node's id is too long")
 	}
-	c, err := sockets.DialUnix(ctx, "unix", dir, bulkSocket)
+	c, err := unixsocket.Dial(ctx, "unix", dir, bulkSocket)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (c *Proxy) acceptBulk(ctx context.Context, accepted func(*net.UnixConn)) er
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return err
 	}
-	l, err := sockets.ListenUnix("unix", c.Dir, bulkSocket)
+	l, err := unixsocket.Listen("unix", c.Dir, bulkSocket)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"orch/agent/dataplane/sockets"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
+	"orch/internal/unixsocket"
 )
 
 // peer is the agent's connection to a proxy process.
@@ -38,7 +39,7 @@ type peer struct {
 func dial(dir string, number int) *peer {
 	p := &peer{dir: dir, number: number, since: time.Now()}
 	p.http = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return sockets.DialUnix(ctx, "unix", dir, requestSocket(number))
+		return unixsocket.Dial(ctx, "unix", dir, requestSocket(number))
 	}}
 	p.client = apiconnect.NewCarrierServiceClient(&http.Client{Transport: p.http}, url)
 	return p
@@ -64,7 +65,7 @@ func (p *peer) hello(ctx context.Context) (*api.HelloResponse, error) {
 
 // owner returns the id of the process, which needn't answer, or 0 if it has ended.
 func (p *peer) owner(ctx context.Context) int {
-	c, err := sockets.DialUnix(ctx, "unix", p.dir, requestSocket(p.number))
+	c, err := unixsocket.Dial(ctx, "unix", p.dir, requestSocket(p.number))
 	if err != nil {
 		return 0
 	}
@@ -184,7 +185,7 @@ func (p *peer) kill(ctx context.Context) error {
 // ended returns once the process has ended.
 func (p *peer) ended(ctx context.Context) error {
 	for tick := time.NewTicker(endLook); ; {
-		c, err := sockets.DialUnix(ctx, "unix", p.dir, requestSocket(p.number))
+		c, err := unixsocket.Dial(ctx, "unix", p.dir, requestSocket(p.number))
 		if err != nil && ctx.Err() == nil {
 			tick.Stop()
 			return nil

@@ -27,6 +27,7 @@ import (
 	"orch/agent/detached"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
+	"orch/internal/unixsocket"
 	"orch/internal/wake"
 )
 
@@ -100,12 +101,12 @@ func serve(ctx context.Context, wallet Wallet, dir string, number, before int, u
 		}
 		p.meshRelay.read()
 	}
-	asks, err := sockets.ListenUnix("unix", dir, requestSocket(number))
+	asks, err := unixsocket.Listen("unix", dir, requestSocket(number))
 	if err != nil {
 		return err
 	}
 	defer asks.Close()
-	giving, err := sockets.ListenUnix("unixpacket", dir, handoffSocket(number))
+	giving, err := unixsocket.Listen("unixpacket", dir, handoffSocket(number))
 	if err != nil {
 		return err
 	}
@@ -170,7 +171,7 @@ const handoffWithin = 3 * time.Second
 func (p *process) takeOver(ctx context.Context, dir string, before int) error {
 	handoff, cancel := context.WithTimeout(ctx, handoffWithin)
 	defer cancel()
-	c, err := sockets.DialUnix(handoff, "unixpacket", dir, handoffSocket(before))
+	c, err := unixsocket.Dial(handoff, "unixpacket", dir, handoffSocket(before))
 	if err != nil {
 		return err
 	}

@@ -24,9 +24,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"orch/agent/dataplane/sockets"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/unixsocket"
 )
 
 func TestMain(m *testing.M) {
@@ -478,7 +478,7 @@ func TestAProcessThatHungIsUsedAgain(t *testing.T) {
 // A successor doesn't wait for ever for a predecessor that hangs.
 func TestPredecessorHangs(t *testing.T) {
 	dir := t.TempDir()
-	l, err := sockets.ListenUnix("unixpacket", dir, handoffSocket(1))
+	l, err := unixsocket.Listen("unixpacket", dir, handoffSocket(1))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,20 +1,17 @@
 package sockets
 
 import (
-	"fmt"
-	"io"
 	"net"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
+
+	"orch/internal/unixsocket"
 )
 
 // pair hands the sockets of one set over to another, as two processes would.
 func pair(t *testing.T, from, to *Set) {
 	t.Helper()
 	dir := t.TempDir()
-	l, err := ListenUnix("unixpacket", dir, "give")
+	l, err := unixsocket.Listen("unixpacket", dir, "give")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +25,7 @@ func pair(t *testing.T, from, to *Set) {
 		}
 		given <- err
 	}()
-	c, err := DialUnix(t.Context(), "unixpacket", dir, "give")
+	c, err := unixsocket.Dial(t.Context(), "unixpacket", dir, "give")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,36 +107,4 @@ func TestNilSet(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Close()
-}
-
-// The kernel only takes short paths for sockets.
-func TestLongPath(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), strings.Repeat("long", 50))
-	if _, err := ListenUnix("unix", dir, "s"); err == nil {
-		t.Error("a socket in a folder that doesn't exist")
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 { // the second replaces the first
-		l, err := ListenUnix("unix", dir, "s")
-		if err != nil {
-			t.Fatal(err)
-		}
-		go func() {
-			if c, err := l.Accept(); err == nil {
-				fmt.Fprint(c, "hello")
-				c.Close()
-			}
-		}()
-		c, err := DialUnix(t.Context(), "unix", dir, "s")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if b, _ := io.ReadAll(c); string(b) != "hello" {
-			t.Errorf("got %q", b)
-		}
-		c.Close()
-		l.Close()
-	}
 }

@@ -50,6 +50,9 @@ func Connect(ctx context.Context) (Cluster, error) {
 
 // ConnectLocal returns a client of this machine's daemon, and the daemon's status.
 func ConnectLocal(ctx context.Context) (Cluster, *api.HostStatus, error) {
+	if !CanHost() {
+		return nil, nil, ErrNeedsLinux
+	}
 	dir, err := DataDir()
 	if err != nil {
 		return nil, nil, err

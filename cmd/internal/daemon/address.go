@@ -3,11 +3,11 @@ package daemon
 import (
 	"context"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
 	"orch/agent/dataplane"
+	"orch/cmd/internal/render"
 	"orch/engine/membership/datadir"
 	"orch/internal/wake"
 )
@@ -65,7 +65,7 @@ func (d *Daemon) checkAddress() {
 		return
 	}
 	if state.Lost && !a.state.Lost {
-		d.log.Error(LostAddress(state.Host, state.Own) + "; " + AdvertiseHint)
+		d.log.Error(render.LostAddress(state.Host, state.Own) + "; " + render.AdvertiseHint)
 	}
 	if before := a.settings.Advertise; before != "" && before != settings.Advertise {
 		d.log.Info("this host has a new address", "old", before, "new", settings.Advertise)
@@ -82,18 +82,6 @@ func (d *Daemon) checkAddress() {
 		agent.Move(state)
 	}
 }
-
-// LostAddress returns the sentence that a host has lost the address that it advertises.
-func LostAddress(host string, own []string) string {
-	text := "its host no longer has the address " + host + ", at which other nodes try to reach it"
-	if len(own) > 0 {
-		text += "; it has " + strings.Join(own, ", ")
-	}
-	return text
-}
-
-// AdvertiseHint is the next step after LostAddress.
-const AdvertiseHint = "on that host, run `orch cluster advertise ADDRESS`, or `orch cluster advertise --auto`"
 
 // atAddress returns a function that runs a part of the daemon, and restarts it when the host's address changes.
 func (d *Daemon) atAddress(run func(context.Context) error) func(context.Context) error {

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"orch/agent/dataplane"
+	"orch/cmd/internal/render"
 	"orch/engine/membership/datadir"
 )
 
@@ -52,14 +53,14 @@ func inspectAddress(f *datadir.Folder, s datadir.Settings) (datadir.Settings, da
 	return s, state, nil
 }
 
-// OwnLostAddress returns LostAddress if the host of a data folder is known to have lost its address, or "".
+// OwnLostAddress returns render.LostAddress if the host of a data folder is known to have lost its address, or "".
 func OwnLostAddress(f *datadir.Folder) string {
 	s, err := f.Settings()
 	if err != nil {
 		return ""
 	}
 	if _, state, err := inspectAddress(f, s); err == nil && state.Lost {
-		return LostAddress(state.Host, state.Own)
+		return render.LostAddress(state.Host, state.Own)
 	}
 	return ""
 }

@@ -16,6 +16,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/agent"
+	"orch/cmd/internal/render"
 	"orch/cmd/internal/socket"
 	"orch/engine"
 	"orch/engine/api"
@@ -150,21 +151,9 @@ func (d *Daemon) serveCluster(w http.ResponseWriter, r *http.Request) {
 	case m != nil && m.Role != string(ca.Engine):
 		err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
 			"this host is a worker of cluster %q: connect to one of its engines (%s), or use a context",
-			m.ClusterName, EngineNames(m.Engines)))
+			m.ClusterName, render.EngineNames(m.Engines)))
 	}
 	_ = connect.NewErrorWriter().Write(w, r, err) // fails only if the client has disconnected
-}
-
-// EngineNames returns engines and their addresses as part of a sentence.
-func EngineNames(peers []*api.Peer) string {
-	text := ""
-	for i, p := range peers {
-		if i > 0 {
-			text += ", "
-		}
-		text += p.Name + " at " + p.Address
-	}
-	return text
 }
 
 // setState sets the state and its reason, unless the host is leaving its cluster.

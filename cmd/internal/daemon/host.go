@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/membership/datadir"
@@ -35,7 +36,7 @@ func (h host) Status(
 	defer d.mu.Unlock()
 	s.State, s.Reason = d.state, d.reason
 	if s.Reason == "" && address.Lost {
-		s.Reason = LostAddress(address.Host, address.Own) + "; " + AdvertiseHint
+		s.Reason = render.LostAddress(address.Host, address.Own) + "; " + render.AdvertiseHint
 	}
 	if d.engine != nil {
 		s.Address = d.engine.Address()

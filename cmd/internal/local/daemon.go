@@ -15,20 +15,21 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/daemon"
 	"orch/cmd/internal/socket"
 	"orch/cmd/internal/systemd"
 	"orch/engine/api"
-	"orch/playbooks/eval"
+	"orch/engine/membership/datadir"
 )
 
-// OpenDaemon returns the daemon of a data folder; its Run method runs it in this process. noAgent runs no tasks here.
-func OpenDaemon(dir string, log io.Writer, noAgent bool) (*daemon.Daemon, error) {
-	setHome()
-	return daemon.Open(daemon.Config{
-		Dir: dir, NoAgent: noAgent, Version: cli.Version, Logger: NewLogger(log),
-		Evaluator: eval.Sandbox{}, Strategy: &eval.Worker{},
-	})
+// Daemon is this host's engine and agent; see package daemon.
+type Daemon interface {
+	Run(context.Context) error
+	Close()
+	Folder() *datadir.Folder
+	Ready() <-chan struct{}
+	Damaged() <-chan error
+	Bare() bool
+	Left(error) error
 }
 
 // NewLogger returns a logger with the level of $ORCH_LOG.
@@ -40,6 +41,9 @@ func NewLogger(out io.Writer) *slog.Logger {
 
 // StartDaemon runs this program with args in the background and waits until it runs or is locked.
 func StartDaemon(ctx context.Context, dir string, args ...string) (*api.HostStatus, error) {
+	if err := CheckPlatform(); err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot create the data folder: %w", err)
 	}

@@ -1,4 +1,7 @@
 // Package local runs this machine's part of a cluster: in this process (Host), or in the background (StartDaemon).
+//
+// It is the commands' only way to the engine, the agent and the data plane, which need Linux: node_linux.go imports
+// them, and node_other.go takes its place on macOS.
 package local
 
 import (
@@ -16,8 +19,6 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/daemon"
-	"orch/engine"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 )
@@ -31,7 +32,7 @@ const (
 
 // Host is this machine's engine and agent, run by this process.
 type Host struct {
-	*daemon.Daemon
+	Daemon
 	Client clients.Cluster
 	Failed chan error // receives the error that ended the daemon
 
@@ -74,6 +75,9 @@ func Start(ctx context.Context, o Options) (*Host, error) {
 // Launch runs this machine's engine and agent until Close. If the machine is in no cluster, it creates a cluster of
 // one.
 func Launch(ctx context.Context, o Options) (h *Host, err error) {
+	if err := CheckPlatform(); err != nil {
+		return nil, err
+	}
 	dir, err := clients.DataDir()
 	if err != nil {
 		return nil, err
@@ -124,7 +128,7 @@ func (h *Host) prepare(o Options) error {
 		if err != nil {
 			return fmt.Errorf("cannot name this node: %w", err)
 		}
-		if err := engine.Create(h.Folder(), "orch", name, ""); err != nil {
+		if err := Create(h.Folder(), "orch", name, ""); err != nil {
 			return fmt.Errorf("cannot create a cluster: %w", err)
 		}
 	}

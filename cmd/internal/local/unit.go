@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/user"
 	"time"
 
 	"orch/cmd/internal/cli"
@@ -39,17 +37,4 @@ func StartAgent(ctx context.Context, dir string) (*api.HostStatus, error) {
 		return nil, fmt.Errorf("%s does not stay running; its log is %s", systemd.Name, clients.DaemonLog(dir))
 	}
 	return status, errors.Join(err, damageOf(status))
-}
-
-// setHome sets $HOME from the user database if it is missing, as it is for programs that an init system starts.
-// Docker's credentials, their helpers and tasks that run as processes all depend on it.
-func setHome() {
-	if os.Getenv("HOME") != "" {
-		return
-	}
-	home := "/" // what login(1) and Docker use for a user without a home folder
-	if u, err := user.Current(); err == nil && u.HomeDir != "" {
-		home = u.HomeDir
-	}
-	_ = os.Setenv("HOME", home) // it fails only for an invalid name
 }

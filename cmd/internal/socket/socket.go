@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"orch/agent/dataplane/sockets"
+	"orch/internal/unixsocket"
 )
 
 // Name is the file name of the socket in the data folder. A process that may
@@ -16,11 +16,11 @@ import (
 const Name = "orch.sock"
 
 // Listen creates the socket. The caller must have locked the folder.
-func Listen(dir string) (net.Listener, error) { return sockets.ListenUnix("unix", dir, Name) }
+func Listen(dir string) (net.Listener, error) { return unixsocket.Listen("unix", dir, Name) }
 
 // Dial connects to the daemon of a data folder.
 func Dial(ctx context.Context, dir string) (net.Conn, error) {
-	return sockets.DialUnix(ctx, "unix", dir, Name)
+	return unixsocket.Dial(ctx, "unix", dir, Name)
 }
 
 // pingTimeout is how long a connection may be silent before it is pinged, and how

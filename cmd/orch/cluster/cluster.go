@@ -8,15 +8,21 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/local"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 )
 
 func clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Create, inspect, back up and maintain a cluster"}
-	cmd.AddCommand(clusterInit(), clusterToken(), clusterLogin(), clusterLeave(), clusterInfo(), clusterDoctor(),
-		clusterUI(), clusterBackup(), clusterRestore(), clusterAdvertise(), clusterReconnect(),
-		clusterRecover(), clusterCA(), clusterAutolock(), clusterUnlock(), clusterUnlockKey())
+	cmd.AddCommand(clusterToken(), clusterLogin(), clusterInfo(), clusterDoctor(), clusterUI(), clusterBackup(),
+		clusterCA(), clusterAutolock(), clusterUnlockKey())
+	for _, c := range []*cobra.Command{
+		clusterInit(), clusterLeave(), clusterRestore(), clusterAdvertise(), clusterReconnect(), clusterRecover(),
+		clusterUnlock(),
+	} {
+		cmd.AddCommand(local.LinuxOnly(c))
+	}
 	return cmd
 }
 

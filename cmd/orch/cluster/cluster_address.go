@@ -12,7 +12,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/daemon"
+	"orch/cmd/internal/local"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 	"orch/internal/lazyregexp"
@@ -49,7 +49,7 @@ guesses again whenever the host loses it.`,
 				}
 				return err
 			}, func(f *datadir.Folder) (err error) {
-				address, err = daemon.Advertise(f, request.Host)
+				address, err = local.Advertise(f, request.Host)
 				return err
 			})
 			return cli.Report(cmd, err, "This host advertises %s. `orch network check` shows whether others reach it.",
@@ -94,7 +94,7 @@ restored on another host. Tasks keep running.`,
 			err := onHost(func(host clients.Host) error {
 				_, err := host.Reconnect(cmd.Context(), connect.NewRequest(&api.ReconnectRequest{Address: address}))
 				return err
-			}, func(f *datadir.Folder) error { return daemon.Reconnect(cmd.Context(), f, address) })
+			}, func(f *datadir.Folder) error { return local.Reconnect(cmd.Context(), f, address) })
 			return cli.Report(cmd, err, "This host connects to its cluster through the engine at %s.", address)
 		},
 	}

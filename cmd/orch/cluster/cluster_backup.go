@@ -11,9 +11,8 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/daemon"
 	"orch/cmd/internal/local"
-	"orch/engine"
+	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 	"orch/engine/security/ca"
@@ -84,7 +83,7 @@ What is in the trash stays there until ` + "`orch volume purge`" + ` deletes it.
 			if err := o.complete(""); err != nil {
 				return err
 			}
-			err = o.start(cmd, func(f *datadir.Folder) error { return engine.Restore(f, file, o.name, o.advertise) })
+			err = o.start(cmd, func(f *datadir.Folder) error { return local.Restore(f, file, o.name, o.advertise) })
 			if err != nil || o.foreground {
 				return err
 			}
@@ -127,9 +126,9 @@ func recoverCluster(cmd *cobra.Command, dir string, yes bool) error {
 		return errors.New("this host has no engine to recover the cluster from")
 	}
 	if f, err := datadir.Read(dir); err == nil {
-		if lost := daemon.OwnLostAddress(f); lost != "" {
+		if lost := local.LostAddress(f); lost != "" {
 			return fmt.Errorf("the other engines may well have a leader that can't reach this one: %s; first, %s",
-				lost, daemon.AdvertiseHint)
+				lost, render.AdvertiseHint)
 		}
 	}
 	running := clients.DaemonRunning(dir)
@@ -159,11 +158,8 @@ func recoverCluster(cmd *cobra.Command, dir string, yes bool) error {
 	if err != nil {
 		return err
 	}
-	err = engine.Recover(f, local.NewLogger(os.Stderr))
+	err = local.Recover(f, local.NewLogger(os.Stderr))
 	f.Close()
-	if engine.IsDamage(err) {
-		err = fmt.Errorf("%w: nothing was changed; recover on an engine whose log is intact, or restore a backup", err)
-	}
 	if err != nil {
 		if running {
 			_, _ = local.StartAgent(cmd.Context(), dir) // for its tasks; its engine has the same error

@@ -8,8 +8,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/daemon"
-	"orch/engine"
+	"orch/cmd/internal/local"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 	"orch/engine/security/ca"
@@ -31,15 +30,15 @@ at boot.`,
 			if err := o.complete(""); err != nil {
 				return err
 			}
-			err := o.start(cmd, func(f *datadir.Folder) error { return engine.Create(f, cluster, o.name, o.advertise) })
+			err := o.start(cmd, func(f *datadir.Folder) error { return local.Create(f, cluster, o.name, o.advertise) })
 			if err != nil || o.foreground {
 				return err
 			}
 			out := cmd.OutOrStdout()
 			fmt.Fprintf(out, "Cluster %q runs, with node %q at %s as its first engine.\n", cluster, o.name, o.advertise)
-			if len(o.others) > 0 {
+			if o.others != "" {
 				fmt.Fprintf(out, "Other addresses of this host: %s. If the other hosts reach only one of those, run\n"+
-					"`orch cluster advertise ADDRESS` before they join.\n", daemon.FormatLinks(o.others))
+					"`orch cluster advertise ADDRESS` before they join.\n", o.others)
 			}
 			return printInvitation(cmd)
 		},

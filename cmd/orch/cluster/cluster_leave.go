@@ -10,7 +10,6 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/daemon"
 	"orch/cmd/internal/local"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
@@ -83,7 +82,7 @@ func (o *leaveOptions) leave(cmd *cobra.Command) error {
 			return err
 		}
 		defer f.Close()
-		return daemon.Forget(f, local.NewLogger(cmd.ErrOrStderr()))
+		return local.Forget(f, local.NewLogger(cmd.ErrOrStderr()))
 	}
 	_, host := clients.SocketClients(dir)
 	request := &api.LeaveClusterRequest{Force: o.force, AbandonVolumes: o.abandonVolumes}

@@ -12,7 +12,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/daemon"
+	"orch/cmd/internal/render"
 	"orch/internal/sizelimit"
 )
 
@@ -59,7 +59,7 @@ func contextLs() *cobra.Command {
 					if err != nil {
 						return fmt.Errorf("context %q is corrupt: %w", name, err)
 					}
-					cluster, role, by = creds.ClusterName, creds.Role, daemon.EngineNames(creds.Engines)
+					cluster, role, by = creds.ClusterName, creds.Role, render.EngineNames(creds.Engines)
 				}
 			}
 			t.Add(mark, name, cluster, role, by)

@@ -2,7 +2,8 @@ package cluster
 
 import (
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/daemon"
+	"orch/cmd/internal/local"
+	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 )
@@ -10,7 +11,7 @@ import (
 // lostAddress returns the sentence that a node's host has lost the address that it advertises, or "".
 func lostAddress(n *api.Node) string {
 	if plane := n.Facts.GetPlane(); plane.GetAddressLost() {
-		return daemon.LostAddress(n.Facts.Address, plane.OwnAddresses)
+		return render.LostAddress(n.Facts.Address, plane.OwnAddresses)
 	}
 	return ""
 }
@@ -18,7 +19,7 @@ func lostAddress(n *api.Node) string {
 // examineAddress adds the problem of a node that others try to reach at an address that it has lost.
 func examineAddress(n *api.Node, add func(about, wrong, advice string)) {
 	if wrong := lostAddress(n); wrong != "" {
-		add("node "+n.Name, wrong, daemon.AdvertiseHint)
+		add("node "+n.Name, wrong, render.AdvertiseHint)
 	}
 }
 
@@ -29,8 +30,8 @@ func examineOwnAddress(engine string, add func(about, wrong, advice string)) {
 		return
 	}
 	if f, err := datadir.Read(dir); err == nil && f.ID == engine {
-		if wrong := daemon.OwnLostAddress(f); wrong != "" {
-			add("engine "+f.Membership().GetName(), wrong, daemon.AdvertiseHint)
+		if wrong := local.LostAddress(f); wrong != "" {
+			add("engine "+f.Membership().GetName(), wrong, render.AdvertiseHint)
 		}
 	}
 }

@@ -37,7 +37,7 @@ supervised and upgraded like any other daemon. It logs to standard error.`,
 		},
 	}
 	cmd.Flags().StringVar(&listen, "listen", "", "`address` of the TLS port (default 127.0.0.1 and a free port)")
-	return cmd
+	return local.LinuxOnly(cmd)
 }
 
 func agentCommand() *cobra.Command {
@@ -73,7 +73,7 @@ keep running when it ends. It logs to standard error.`,
 	}
 	cmd.Flags().StringVar(&dir, "dir", "", "data `folder` of this host (default $ORCH_HOME)")
 	cmd.Flags().BoolVar(&noAgent, "no-agent", false, "only run the engine, no tasks")
-	return cmd
+	return local.LinuxOnly(cmd)
 }
 
 // useHome makes dir the data folder of this process, unless it is "".

@@ -15,8 +15,8 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/local"
 	"orch/cmd/internal/socket"
-	"orch/engine"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 	"orch/engine/security/ca"
@@ -32,7 +32,7 @@ func hostCommand() *cobra.Command {
 	}
 	cmd.PersistentFlags().StringVar(&dir, "dir", "", "data `folder` of this host (default $ORCH_HOME)")
 	cmd.AddCommand(hostPrepare(), hostInit(), hostInstall(), hostStatus(), hostLeave(), hostOperator(), hostStdio())
-	return cmd
+	return local.LinuxOnly(cmd)
 }
 
 // prepared is the output of `orch host prepare`.
@@ -114,7 +114,7 @@ func hostInit() *cobra.Command {
 				return nil
 			}
 			return o.prepare(dir, func(f *datadir.Folder) error {
-				return engine.Create(f, cluster, o.name, o.advertise)
+				return local.Create(f, cluster, o.name, o.advertise)
 			})
 		},
 	}

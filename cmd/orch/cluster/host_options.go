@@ -12,7 +12,6 @@ import (
 
 	"orch/cmd/internal/bootstrap"
 	"orch/cmd/internal/cli"
-	"orch/cmd/internal/daemon"
 	"orch/cmd/internal/local"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
@@ -25,8 +24,8 @@ const defaultPort = "4747"
 type hostOptions struct {
 	name, advertise, listen string
 	foreground, noUnit      bool
-	guessed                 bool          // orch, not the operator, has determined advertise
-	others                  []daemon.Link // other candidates for the address to advertise
+	guessed                 bool   // orch, not the operator, has determined advertise
+	others                  string // other candidates for the address to advertise
 }
 
 func (o *hostOptions) flags(cmd *cobra.Command) {
@@ -53,7 +52,7 @@ func (o *hostOptions) complete(peer string) error {
 	o.guessed = o.advertise == "" || os.Getenv(bootstrap.GuessedVariable) != ""
 	if o.advertise == "" {
 		var err error
-		if o.advertise, o.others, err = daemon.AdvertiseAddress(peer); err != nil {
+		if o.advertise, o.others, err = local.GuessAddress(peer); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/local"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/membership/datadir"
@@ -71,7 +72,7 @@ at boot.`,
 	}
 	o.flags(cmd)
 	cmd.Flags().StringVar(&token, "token", "", "join `token` (default $ORCH_JOIN_TOKEN, which `ps` doesn't show)")
-	return cmd
+	return local.LinuxOnly(cmd)
 }
 
 // join requests the membership of this host from the engines and saves it.

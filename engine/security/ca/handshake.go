@@ -65,7 +65,7 @@ func gone(c net.Conn) bool {
 	}
 	closed := false
 	err = raw.Control(func(fd uintptr) {
-		poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
+		poll := []unix.PollFd{{Fd: int32(fd), Events: peerClosed}}
 		n, err := unix.Poll(poll, 0)
 		closed = err == nil && n > 0
 	})

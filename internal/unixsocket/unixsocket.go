@@ -1,4 +1,6 @@
-package sockets
+// Package unixsocket listens on and connects to Unix sockets in a folder. On Linux, the folder's path may have any
+// length.
+package unixsocket
 
 import (
 	"context"
@@ -25,9 +27,9 @@ func reachable(dir, name string) (path string, done func(), err error) {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", f.Fd(), name), func() { f.Close() }, nil
 }
 
-// ListenUnix listens on a new socket in a folder, which replaces one of the same name.
+// Listen listens on a new socket in a folder, which replaces one of the same name.
 // Only this user may connect to it. network is that of net.Listen.
-func ListenUnix(network, dir, name string) (net.Listener, error) {
+func Listen(network, dir, name string) (net.Listener, error) {
 	if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("cannot remove an old socket: %w", err)
 	}
@@ -48,8 +50,8 @@ func ListenUnix(network, dir, name string) (net.Listener, error) {
 	return l, nil
 }
 
-// DialUnix connects to a socket in a folder.
-func DialUnix(ctx context.Context, network, dir, name string) (net.Conn, error) {
+// Dial connects to a socket in a folder.
+func Dial(ctx context.Context, network, dir, name string) (net.Conn, error) {
 	path, done, err := reachable(dir, name)
 	if err != nil {
 		return nil, err

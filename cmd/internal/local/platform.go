@@ -1,0 +1,38 @@
+package local
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"orch/cmd/internal/clients"
+)
+
+// CheckPlatform returns an error if this machine can't run a cluster.
+func CheckPlatform() error {
+	if clients.CanHost() {
+		return nil
+	}
+	return clients.ErrNeedsLinux
+}
+
+// LinuxOnly marks a command, with its subcommands, that works on this machine's node. On other systems, it stays in the
+// help, and fails with the reason before it checks its arguments.
+func LinuxOnly(cmd *cobra.Command) *cobra.Command {
+	if clients.CanHost() {
+		return cmd
+	}
+	for _, sub := range cmd.Commands() {
+		LinuxOnly(sub)
+	}
+	if cmd.Long == "" {
+		cmd.Long = cmd.Short + "."
+	}
+	cmd.Long = strings.TrimSpace(cmd.Long) + "\n\nThis command needs Linux: run it on a host of the cluster."
+	cmd.Args = func(cmd *cobra.Command, _ []string) error {
+		return errors.New("`" + cmd.CommandPath() + "` needs Linux: run it on a host of the cluster.\n" +
+			clients.RemoteHint)
+	}
+	return cmd
+}

@@ -1,0 +1,31 @@
+package render
+
+import (
+	"strings"
+
+	"orch/engine/api"
+)
+
+// LostAddress returns the sentence that a host has lost the address that it advertises.
+func LostAddress(host string, own []string) string {
+	text := "its host no longer has the address " + host + ", at which other nodes try to reach it"
+	if len(own) > 0 {
+		text += "; it has " + strings.Join(own, ", ")
+	}
+	return text
+}
+
+// AdvertiseHint is the next step after LostAddress.
+const AdvertiseHint = "on that host, run `orch cluster advertise ADDRESS`, or `orch cluster advertise --auto`"
+
+// EngineNames returns engines and their addresses as part of a sentence.
+func EngineNames(peers []*api.Peer) string {
+	text := ""
+	for i, p := range peers {
+		if i > 0 {
+			text += ", "
+		}
+		text += p.Name + " at " + p.Address
+	}
+	return text
+}
