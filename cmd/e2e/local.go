@@ -26,8 +26,7 @@ func NewLocal(t *testing.T) *Local {
 	t.Parallel()
 	c := &Local{T: t, Home: t.TempDir()}
 	t.Cleanup(func() {
-		out, err := c.Command("down").CombinedOutput()
-		if err != nil && !strings.Contains(string(out), "no cluster runs") {
+		if out, err := c.Command("down").CombinedOutput(); err != nil {
 			t.Errorf("orch down: %v\n%s", err, out)
 		}
 		if t.Failed() {

@@ -57,7 +57,7 @@ func newRoot(args ...string) *cobra.Command {
 	root := &cobra.Command{
 		Use: "orch", Short: "orch runs services from Starlark playbooks", Long: rootHelp,
 		SilenceUsage: true, SilenceErrors: true, Version: cli.Version,
-		Args: cobra.ArbitraryArgs, RunE: cli.Group,
+		Args: cobra.ArbitraryArgs, RunE: cli.Group, PersistentPreRun: announce,
 	}
 	root.SetFlagErrorFunc(cli.FlagError)
 	// A command with subcommands can't run alone, though it has a RunE: its help omits that usage line.

@@ -31,7 +31,10 @@ func (c *cluster) operator(e *engine, name string) error {
 	if err := os.Setenv("ORCH_CONFIG", filepath.Join(c.dir, name)); err != nil {
 		return err
 	}
-	return clients.SaveCredentials("bench", r.Msg, key)
+	if err := clients.SaveCredentials("bench", r.Msg, key); err != nil {
+		return err
+	}
+	return clients.UseContext("bench")
 }
 
 // command returns the median time of a whole command.

@@ -63,6 +63,7 @@ type Facts struct {
 	OtherDir   string // the data folder of the node that the unit runs, if that is not Options.DataDir
 	Enabled    bool   // the unit is, in systemd
 	Lock       string // the owner of the host's lock; "": it is free
+	Leftovers  []Leftover
 
 	Status   *api.HostStatus   // of the daemon; nil: it doesn't answer
 	Process  *Process          // the one that uses the data folder; nil: none does
@@ -71,6 +72,16 @@ type Facts struct {
 	Paths    map[string]string // by endpoint: whether the host reaches it; see reach
 }
 
+// Leftover is a cluster that `orch run` or `orch engine` started in a user's default data folder, and that nobody has
+// stopped.
+type Leftover struct {
+	User, Dir string
+	Running   bool // else its daemon has died, and may have left tasks
+}
+
+// usersPath is the file that lists the users of a host with their home folders.
+const usersPath = "/etc/passwd"
+
 // probe returns the facts about a host.
 func probe(ctx context.Context, s *sshexec.Shell, o *Options) (*Facts, error) {
 	var came bytes.Buffer
@@ -78,7 +89,8 @@ func probe(ctx context.Context, s *sshexec.Shell, o *Options) (*Facts, error) {
 		return nil, err
 	}
 	started := time.Now()
-	out, err := s.Output(ctx, probeScript, nil, o.DataDir, o.binary(), unitPath, o.supervisor(), strconv.Itoa(o.Port))
+	out, err := s.Output(ctx, probeScript, nil,
+		o.DataDir, o.binary(), unitPath, o.supervisor(), strconv.Itoa(o.Port), usersPath)
 	if err != nil {
 		return nil, fmt.Errorf("cannot probe the host: %w", err)
 	}
@@ -134,6 +146,11 @@ func parseFacts(text string, started time.Time) (*Facts, error) {
 		if net.ParseIP(a) != nil {
 			f.Addresses = append(f.Addresses, a)
 		}
+	}
+	for i := 0; v["leftover_"+strconv.Itoa(i)] != ""; i++ {
+		state, rest, _ := strings.Cut(v["leftover_"+strconv.Itoa(i)], " ")
+		user, dir, _ := strings.Cut(rest, " ")
+		f.Leftovers = append(f.Leftovers, Leftover{User: user, Dir: dir, Running: state == "running"})
 	}
 	if at := number("time"); at != 0 {
 		f.Skew = time.Unix(at, 0).Sub(started.Truncate(time.Second))

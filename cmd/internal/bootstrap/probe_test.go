@@ -2,11 +2,16 @@ package bootstrap
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"orch/cmd/internal/socket"
 )
 
 // shells returns the installed POSIX shells.
@@ -36,7 +41,7 @@ esac
 	write(t, 0o644, dir+"/data.lock/owner", "bob since noon")
 	for _, s := range shells(t) {
 		cmd := exec.Command(s[0], append(s[1:], "-c", probeScript, "orch",
-			dir+"/data", dir+"/orch", dir+"/none", dir+"/none", "1")...)
+			dir+"/data", dir+"/orch", dir+"/none", dir+"/none", "1", dir+"/none")...)
 		cmd.Env = append(os.Environ(), "LC_ALL=C")
 		began := time.Now()
 		out, err := cmd.Output()
@@ -58,6 +63,51 @@ esac
 	}
 	if _, err := parseFacts("orch-probe-begin\nos=Linux\n", time.Now()); err == nil {
 		t.Error("incomplete output is accepted")
+	}
+}
+
+// The probe finds the clusters in users' default data folders, unless they were stopped or are the node's own.
+func TestProbeFindsLeftovers(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir) // the path of a socket must be short
+	folder := func(home string) string { return home + "/.local/state/orch" }
+	users := ""
+	for _, home := range []string{"dead one", "node", "running", "stopped"} {
+		users += fmt.Sprintf("user:x:1000:1000::%s/%s:/bin/sh\n", dir, home)
+		write(t, 0o600, folder(home)+"/lock", strconv.Itoa(os.Getpid()))
+		if home != "stopped" {
+			l, err := net.Listen("unix", folder(home)+"/"+socket.Name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer l.Close()
+		}
+	}
+	lock, err := os.Open(folder("running") + "/lock")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	me, err := exec.Command("stat", "-c", "%U", dir).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	user := strings.TrimSpace(string(me))
+	want := []Leftover{{user, folder(dir + "/dead one"), false}, {user, folder(dir + "/running"), true}}
+	for _, s := range shells(t) {
+		out, err := exec.Command(s[0], append(s[1:], "-c", probeScript, "orch", folder(dir+"/node"),
+			"none", "none", "none", "1", write(t, 0o644, dir+"/passwd", users))...).Output()
+		if err != nil {
+			t.Fatalf("%v: %v", s, err)
+		}
+		f, err := parseFacts(string(out), time.Now())
+		if err != nil {
+			t.Fatalf("%v: %v\n%s", s, err, out)
+		}
+		got := slices.DeleteFunc(f.Leftovers, func(l Leftover) bool { return !strings.HasPrefix(l.Dir, dir) })
+		if !slices.Equal(got, want) {
+			t.Errorf("%v: %v, want %v", s, got, want)
+		}
 	}
 }
 

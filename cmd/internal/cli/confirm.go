@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -41,11 +42,20 @@ func ConfirmInteractive(cmd *cobra.Command, yes bool, ask func() (question strin
 	if err != nil || question == "" {
 		return err
 	}
-	fmt.Fprint(cmd.ErrOrStderr(), question+" [y/N] ")
+	fmt.Fprint(cmd.ErrOrStderr(), withPlace(question, Place(cmd))+" [y/N] ")
 	answer := ""
 	_, _ = fmt.Fscanln(in, &answer) // an empty line means no
 	if answer != "y" && answer != "yes" {
 		return Exit(1, "Nothing was changed.")
 	}
 	return nil
+}
+
+// withPlace names the cluster in the last line of a question, which is the one that people read before they answer.
+func withPlace(question, place string) string {
+	if place == "" {
+		return question
+	}
+	last := strings.LastIndexByte(question, '\n') + 1
+	return question[:last] + "On " + place + ": " + question[last:]
 }

@@ -54,7 +54,7 @@ var DockerCommands = [][2]string{
 	{"run -e NAME=VALUE IMAGE", "orch service create -e NAME=VALUE IMAGE"},
 	{"compose up", "orch run docker-compose.yml"},
 	{"compose config", "orch import compose  # the playbook that a Compose file stands for"},
-	{"compose down", "orch down"},
+	{"compose down", "orch stack stop STACK"},
 	{"container ls", "orch ps"},
 	{"stats CONTAINER", "orch top STACK/SERVICE"},
 	{"exec -it CONTAINER COMMAND", "orch exec -it STACK/SERVICE COMMAND"},

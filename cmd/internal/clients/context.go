@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/x509"
 	"encoding/json"
@@ -75,18 +76,48 @@ func CurrentContext() (string, error) {
 		name = os.Getenv("ORCH_CONTEXT")
 	}
 	if name == "" {
-		if dir, err := ConfigDir(); err == nil {
-			b, err := os.ReadFile(filepath.Join(dir, "current"))
-			if err != nil && !errors.Is(err, os.ErrNotExist) {
-				return "", fmt.Errorf("cannot read which context is in use: %w", err)
-			}
-			name = strings.TrimSpace(string(b))
+		var err error
+		if name, err = defaultContext(); err != nil {
+			return "", err
 		}
 	}
 	if name == LocalContext {
 		return "", nil
 	}
 	return name, nil
+}
+
+// defaultContext returns the name that UseContext has saved, or LocalContext.
+func defaultContext() (string, error) {
+	dir, err := ConfigDir()
+	if err != nil {
+		return LocalContext, nil // without a folder, nothing is saved
+	}
+	b, err := os.ReadFile(filepath.Join(dir, "current"))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return "", fmt.Errorf("cannot read which context is in use: %w", err)
+	}
+	return cmp.Or(strings.TrimSpace(string(b)), LocalContext), nil
+}
+
+// SwitchContext makes a context the default on behalf of a command that has another purpose. It returns lines for the
+// operator about what changed and how to undo it, or "" if commands used that context before.
+func SwitchContext(name string) (note string, err error) {
+	before, err := defaultContext()
+	if err != nil {
+		return "", err
+	}
+	if err := UseContext(name); err != nil {
+		return "", err
+	}
+	if before != name {
+		note = fmt.Sprintf("Switched the default context from %s to %s. To switch back: orch context use %[1]s\n",
+			before, name)
+	}
+	if env := os.Getenv("ORCH_CONTEXT"); env != "" && env != name {
+		note += fmt.Sprintf("ORCH_CONTEXT=%s overrides the default: unset it to use context %s.\n", env, name)
+	}
+	return note, nil
 }
 
 // UseContext makes a context the default.
@@ -164,16 +195,13 @@ func RemoveContext(name string) error {
 	return nil
 }
 
-// SaveCredentials saves credentials as a context and makes it the default.
+// SaveCredentials saves credentials as a context.
 func SaveCredentials(name string, creds *api.OperatorCredentials, keyPEM []byte) error {
 	c, err := NewContext(creds, keyPEM)
 	if err != nil {
 		return err
 	}
-	if err := WriteContext(name, c); err != nil {
-		return err
-	}
-	return UseContext(name)
+	return WriteContext(name, c)
 }
 
 // NewContext returns a context with an operator's credentials and private key.

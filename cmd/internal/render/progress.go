@@ -18,7 +18,8 @@ import (
 // Progress prints the progress of a stack: on a terminal as a block of lines that is updated in place, elsewhere as a
 // line for each change, or as JSON events.
 type Progress struct {
-	Ephemeral bool // the cluster ends with this command
+	Ephemeral bool   // the cluster ends with this command
+	Place     string // the cluster, for the last line; see cli.Place
 	// Unowned, if set, is called once for each volume whose adoption tasks wait for. It may print and ask.
 	Unowned func(*api.Volume)
 
@@ -207,7 +208,11 @@ func (p *Progress) end(s *api.StackStatus, converged bool) {
 	if !converged {
 		return
 	}
-	fmt.Fprintf(p.out, "Converged after %s.\n", time.Since(p.started).Round(10*time.Millisecond))
+	where := ""
+	if p.Place != "" {
+		where = " on " + p.Place
+	}
+	fmt.Fprintf(p.out, "Converged after %s%s.\n", time.Since(p.started).Round(10*time.Millisecond), where)
 	for _, svc := range s.Services {
 		for _, url := range svc.Urls {
 			fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, url)

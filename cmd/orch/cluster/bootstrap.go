@@ -35,6 +35,7 @@ type bootstrapFlags struct {
 	output     string
 	yes, reset bool
 	context    string // the one that was saved
+	switched   string // what the operator must know about the default context
 }
 
 func bootstrapCommand() *cobra.Command {
@@ -111,6 +112,9 @@ func (f *bootstrapFlags) prepare(cmd *cobra.Command, inventory string) (*bootstr
 		return nil, cli.Exit(2, "orch: "+err.Error())
 	}
 	f.Hosts = hosts
+	if err := f.announce(cmd, inventory); err != nil {
+		return nil, err
+	}
 	if err := f.loadBinaries(); err != nil {
 		return nil, err
 	}
@@ -187,6 +191,7 @@ func (f *bootstrapFlags) run(cmd *cobra.Command, inventory string) error {
 	}
 	r, err := do(cmd.Context(), f.Options)
 	p.stop()
+	defer fmt.Fprint(cmd.ErrOrStderr(), f.switched) // last, and also after a failure
 	if r == nil {
 		return err
 	}

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/bootstrap"
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 )
@@ -81,7 +83,7 @@ func (f *bootstrapFlags) saveOperator(ctx context.Context, cluster *api.Cluster,
 		}
 		if creds, err := c.ParseCredentials(); c.SSH == "" && err == nil && creds.ClusterId == cluster.Id {
 			if contextWorks(ctx, f.context) {
-				return clients.UseContext(f.context)
+				return f.useContext()
 			}
 			break
 		}
@@ -95,5 +97,40 @@ func (f *bootstrapFlags) saveOperator(ctx context.Context, cluster *api.Cluster,
 	if err != nil {
 		return err
 	}
-	return clients.SaveCredentials(f.context, creds, key)
+	if err := clients.SaveCredentials(f.context, creds, key); err != nil {
+		return err
+	}
+	return f.useContext()
+}
+
+// useContext makes the saved context the default.
+func (f *bootstrapFlags) useContext() (err error) {
+	f.switched, err = clients.SwitchContext(f.context)
+	return err
+}
+
+// announce names the cluster of --join, or else the hosts: only they know which cluster they are in.
+func (f *bootstrapFlags) announce(cmd *cobra.Command, inventory string) error {
+	if inventory == "-" {
+		inventory = "standard input"
+	}
+	place := "the hosts from " + inventory
+	if f.join != "" {
+		t, err := clients.ContextTarget(f.join)
+		if err == nil {
+			cli.Announce(cmd, t.Line(), place)
+		}
+		return err
+	}
+	const shown = 3
+	var addresses []string
+	for _, h := range f.Hosts[:min(len(f.Hosts), shown)] {
+		addresses = append(addresses, h.Address)
+	}
+	list := strings.Join(addresses, ", ")
+	if len(f.Hosts) > shown {
+		list += fmt.Sprintf(" and %d more", len(f.Hosts)-shown)
+	}
+	cli.Announce(cmd, fmt.Sprintf("Cluster: the one on %s (%s)", place, list), place)
+	return nil
 }

@@ -39,6 +39,8 @@ login of the context in use.`,
 		if err != nil {
 			return err
 		}
+		target := clients.EnginesTarget(name, info.ClusterName, info.Engines)
+		cli.Announce(cmd, target.Line(), target.Place())
 		login, back, err := inBrowser(cmd, info.Settings, quiet)
 		if err != nil {
 			return err
@@ -62,7 +64,8 @@ login of the context in use.`,
 		if creds.Note != "" {
 			fmt.Fprintf(cmd.ErrOrStderr(), "Note: %s\n", creds.Note)
 		}
-		err = clients.UseContext(name)
+		switched, err := clients.SwitchContext(name)
+		fmt.Fprint(cmd.ErrOrStderr(), switched)
 		return cli.Report(cmd, err, "You are logged in to %s; your role is %s. Commands use the context %s.",
 			info.ClusterName, creds.Role, name)
 	}

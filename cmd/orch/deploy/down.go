@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -24,7 +25,10 @@ func downCommand() *cobra.Command {
 		Long: `Stop the tasks of all stacks, then the cluster that runs on this machine.
 Releases, secrets and volumes are kept: ` + "`orch run`" + ` starts the cluster again with
 them. If the cluster was killed, it is restarted once to stop the tasks it left
-behind. Asks for confirmation on a terminal.`,
+behind. If no cluster runs, the command does nothing and succeeds. Asks for
+confirmation on a terminal.
+
+To stop one stack, as ` + "`docker compose down`" + ` does, use ` + "`orch stack stop`" + `.`,
 		Args: cli.Exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
@@ -39,6 +43,9 @@ behind. Asks for confirmation on a terminal.`,
 			client, host, err := clients.ConnectLocal(ctx)
 			if errors.Is(err, clients.ErrDaemonDied) {
 				return downKilled(cmd)
+			}
+			if errors.Is(err, clients.ErrNoCluster) {
+				return downStopped(cmd)
 			}
 			if err != nil {
 				return err
@@ -66,6 +73,18 @@ behind. Asks for confirmation on a terminal.`,
 }
 
 const stoppedText = "The cluster on this machine is stopped; its releases, secrets and volumes are kept."
+
+// downStopped succeeds, as there is nothing to stop. It names the data folder, because each user has another one.
+func downStopped(cmd *cobra.Command) error {
+	dir, err := clients.DataDir()
+	if err != nil {
+		return err
+	}
+	if _, err := os.ReadDir(dir); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("cannot check whether a cluster runs on this machine: %w", err)
+	}
+	return cli.Report(cmd, nil, "Nothing to stop: no cluster runs on this machine with the data folder %s.", dir)
+}
 
 // downKilled stops the tasks that a killed cluster left behind.
 func downKilled(cmd *cobra.Command) error {

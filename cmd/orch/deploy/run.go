@@ -105,6 +105,7 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	var own *local.Host
 	client, err := clients.Connect(ctx)
 	if errors.Is(err, clients.ErrNoCluster) && o.plan == "" {
+		announceStart(cmd, err)
 		if o.detach {
 			client, err = startDetached(ctx)
 		} else if own, err = local.Start(ctx, local.Options{Alone: true}); err == nil {
@@ -186,7 +187,7 @@ func (o *runOptions) deploy(
 		return applyError(err)
 	}
 	progress := render.NewProgress(cmd.OutOrStdout(), o.output)
-	progress.Ephemeral = ephemeral
+	progress.Ephemeral, progress.Place = ephemeral, cli.Place(cmd)
 	progress.Unowned = func(v *api.Volume) { offerAdoption(cmd, client, v, o.yes) }
 	if r != nil && o.output != "json" { // Evaluate has printed the others
 		applied.Msg.Warnings = r.Further(applied.Msg.Warnings)

@@ -56,6 +56,7 @@ func runOnce(cmd *cobra.Command, p *compose.Playbook, path, job string) error {
 	}
 	client, err := clients.Connect(ctx)
 	if errors.Is(err, clients.ErrNoCluster) {
+		announceStart(cmd, err)
 		var own *local.Host
 		if own, err = local.Start(ctx, local.Options{Alone: true}); err == nil {
 			defer own.Close()

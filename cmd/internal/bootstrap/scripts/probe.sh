@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Prints facts about the host as key=value lines. It changes nothing.
-# $1 data folder, $2 binary, $3 unit file, $4 supervisor, $5 engine's port
+# $1 data folder, $2 binary, $3 unit file, $4 supervisor, $5 engine's port, $6 list of users
 say() { printf '%s=%s\n' "$1" "$(printf '%s' "$2" | tr '\n\r' '  ')"; }
 has() { command -v "$1" >/dev/null 2>&1; }
 sum() { [ -f "$1" ] && sha256sum "$1" 2>/dev/null | cut -d' ' -f1; }
@@ -94,4 +94,20 @@ if [ -d /run/systemd/system ]; then
 	say active "$(systemctl is-active orch.service 2>/dev/null)"
 fi
 [ -d "$1.lock" ] && say lock "$(cat "$1.lock/owner" 2>/dev/null)"
+
+# Clusters that `orch run` started, in each user's default data folder. The socket stays until all tasks have stopped.
+n=0
+{ cut -d: -f6 "$6" 2>/dev/null; printf '%s\n' "$HOME" /home/*; } | sort -u | while read -r home; do
+	dir=${home%/}/.local/state/orch
+	# shellcheck disable=SC3013 # dash, bash and busybox have -ef
+	if [ ! -S "$dir/orch.sock" ] || [ "$dir" -ef "$1" ]; then continue; fi
+	state=dead
+	pid=$([ -f "$dir/lock" ] && head -c 20 "$dir/lock" | tr -cd 0-9)
+	for f in "/proc/${pid:-0}/fd"/*; do
+		# shellcheck disable=SC3013
+		[ "$f" -ef "$dir/lock" ] && state=running
+	done
+	say "leftover_$n" "$state $(stat -c %U "$dir/orch.sock" 2>/dev/null) $dir"
+	n=$((n + 1))
+done
 echo orch-probe-end
