@@ -12,18 +12,19 @@ import (
 
 var alertFunc = &Func{
 	Name: "alert",
-	Doc: "Watches a probe while the service runs, and raises an alert if it stays bad. Webhooks get it " +
-		"(`orch webhook`), and `orch service ls` shows it.",
+	Doc: "Runs a probe while the service is running, and raises an alert if it keeps failing. Alerts are sent to " +
+		"webhooks (`orch webhook`) and shown by `orch service ls`.",
 	Returns: "alert",
 	Params: []Param{
-		{Name: "name", Kind: textKind, Position: true, Doc: "Name, unique in the service."},
+		{Name: "name", Kind: textKind, Position: true, Doc: "Name, unique within the service."},
 		{Name: "check", Kind: kindOf("probe"), Position: true, Default: "None",
-			Doc: "What has to be good: probe.http() and others."},
+			Doc: "Probe that must pass, such as probe.http()."},
 		{Name: "when", Kind: strategyKind, Default: "None",
-			Doc: "Instead of check: a function that returns what is wrong as a text, or None. Its argument r has " +
-				"r.check(probe), r.service, r.replicas and r.ready, the number of tasks that serve."},
-		{Name: "after", Kind: durationKind, Default: `"1m"`, Doc: "How long it has to be bad."},
-		{Name: "every", Kind: durationKind, Default: `"15s"`, Doc: "How often it is checked."},
+			Doc: "Instead of check: a function that returns a description of the problem, or None. Its argument r " +
+				"has r.check(probe), r.service, r.replicas and r.ready, the number of ready tasks."},
+		{Name: "after", Kind: durationKind, Default: `"1m"`,
+			Doc: "How long the check must keep failing before the alert is raised."},
+		{Name: "every", Kind: durationKind, Default: `"15s"`, Doc: "How often to run the check."},
 	},
 	Example: `service("web", image = "shop:2", ports = [port(80, protocol = "http", publish = 80)], alerts = [
     alert("errors", probe.traffic("error_rate", below = 0.05, window = "1m"), after = "2m"),

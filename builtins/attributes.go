@@ -49,12 +49,14 @@ func Attributes(of string) []string {
 // ownMethods has the attributes that are no arguments, by the type of the value.
 var ownMethods = map[string][]*Func{
 	"service": serviceMethods, "job": serviceMethods, "external": externalMethods,
-	"route": {{Name: "url", Returns: "str", attribute: true, Doc: `Its address: "https://shop.example.com/".`}},
+	"route": {{Name: "url", Returns: "str", attribute: true,
+		Doc: `The route's URL, such as "https://shop.example.com/".`}},
 	"secret": {
 		{Name: "value", Returns: "str", attribute: true,
-			Doc: "Stands for its value in env and in the contents of configs."},
+			Doc: "Placeholder for the secret's value, for use in env and in the content of configs."},
 		{Name: "url_value", Returns: "str", attribute: true,
-			Doc: "Stands for its value, percent-encoded for a URL, in env and in the contents of configs."},
+			Doc: "Placeholder for the secret's value, percent-encoded for a URL, for use in env and in the content " +
+				"of configs."},
 	},
 }
 

@@ -6,14 +6,14 @@ import (
 
 var composeFunc = &Func{
 	Name: "compose",
-	Doc: "Reads a Compose file and returns its services, to deploy them with what Compose lacks.\n" +
-		"Attributes: each service by its name, with _ instead of other characters, such as .web, and the lists " +
-		".services and .jobs. Variables of the file are params of the playbook.\n" +
-		"`orch import compose` prints the playbook that the file stands for.",
+	Doc: "Reads a Compose file and returns its services, so that you can extend and deploy them.\n" +
+		"Attributes: each service by name, such as .web, with _ in place of special characters, and the lists " +
+		".services and .jobs. The file's variables become parameters of the playbook.\n" +
+		"`orch import compose` prints the equivalent playbook.",
 	Returns: "struct of services",
 	Params: []Param{
 		{Name: "path", Kind: textKind, Position: true,
-			Doc: "Path of the Compose file from the playbook's file, which may be in a folder above it."},
+			Doc: "Path of the Compose file, relative to the playbook file. It may be in a parent folder."},
 	},
 	Example: `shop = compose("docker-compose.yml")
 web = shop.web.with_(replicas = 3, routes = [route("shop.example.com")])

@@ -20,11 +20,11 @@ const MaxContent = 1 << 20
 
 var fileFunc = &Func{
 	Name:    "file",
-	Doc:     "Returns the text of a file, which becomes part of the bundle.",
+	Doc:     "Returns the content of a file, which becomes part of the bundle.",
 	Returns: "str",
 	Params: []Param{
 		{Name: "path", Kind: textKind, Position: true,
-			Doc: `Path from the playbook's file, or "//path" from the root.`},
+			Doc: `Path relative to the playbook file, or "//path" relative to the root.`},
 	},
 	Example: `file("nginx.conf")`,
 	build: func(c *call) (starlark.Value, error) {
@@ -35,13 +35,13 @@ var fileFunc = &Func{
 
 var templateFunc = &Func{
 	Name: "template",
-	Doc: "Fills in a template file and returns the text.\n" +
-		"Templates are Go's text/template: {{ .name }} stands for the keyword name, {{ range .list }} ... " +
-		"{{ end }} repeats. Using a name that was not given is an error.",
+	Doc: "Renders a template file and returns the text.\n" +
+		"Templates use Go's text/template: {{ .name }} inserts the keyword argument name, and {{ range .list }} ... " +
+		"{{ end }} loops over a list. It is an error to use a name that was not passed.",
 	Returns: "str",
 	Params: []Param{
 		{Name: "path", Kind: textKind, Position: true,
-			Doc: `Path from the playbook's file, or "//path" from the root.`},
+			Doc: `Path relative to the playbook file, or "//path" relative to the root.`},
 	},
 	Rest:    "values for the template",
 	Example: `template("telegraf.conf.tmpl", influxdb = influxdb.url(8086))`,
@@ -144,9 +144,10 @@ func (c *call) plain(name string, v starlark.Value) any {
 
 var onChangeParam = Param{
 	Name: "on_change", Kind: choice("restart", api.OnChangeFile, "SIGHUP", "SIGUSR1", "SIGUSR2"), Default: `"restart"`,
-	Doc: "How services get a new content. restart: their tasks are replaced. file: the file changes in running " +
-		"tasks. A signal: it follows that change. Tasks reload in batches, by the parallelism and monitor of their " +
-		"update; if one fails, all get the old content back. Tasks with a secret's .value are always replaced.",
+	Doc: "How services receive new content. restart: their tasks are replaced. file: the file is updated in running " +
+		"tasks. A signal name: the file is updated, and then the signal is sent. Tasks reload in batches, using the " +
+		"parallelism and monitor of their update; if one fails, all get the old content back. Tasks that use a " +
+		"secret's .value are always replaced.",
 }
 
 // fileRef returns the file in which tasks find a secret or a config.
@@ -178,20 +179,21 @@ func (v *Value) config() *api.ConfigSpec { return v.spec.(*content).spec.(*api.C
 
 var configFunc = &Func{
 	Name: "config",
-	Doc: "A file that tasks get, such as the configuration of a program, or a folder of them.\n" +
-		"A change of its content rolls out the services that use it, and is rolled back with them.",
+	Doc: "A file or folder that is provided to tasks, such as a program's configuration.\n" +
+		"Changing its content rolls out the services that use it, and a rollback restores the old content.",
 	Returns: "config",
 	Params: []Param{
-		{Name: "name", Kind: textKind, Position: true, Doc: "Name in the stack."},
-		{Name: "content", Kind: bytesKind, Default: "None", PerTask: true, Secrets: true, Doc: "The text itself."},
-		{Name: "file", Kind: textKind, Default: "None", Doc: "A file of the bundle, as file() reads it."},
+		{Name: "name", Kind: textKind, Position: true, Doc: "Name within the stack."},
+		{Name: "content", Kind: bytesKind, Default: "None", PerTask: true, Secrets: true,
+			Doc: "The content, as a string."},
+		{Name: "file", Kind: textKind, Default: "None", Doc: "File to read the content from, as with file()."},
 		{Name: "dir", Kind: textKind, Default: "None",
-			Doc: "A folder of the bundle: tasks get all of its files, below path."},
+			Doc: "Folder to read. Tasks get all of its files under path."},
 		{Name: "template", Kind: textKind, Default: "None",
-			Doc: "A template of the bundle, as template() fills it in."},
+			Doc: "Template file to render, as with template()."},
 		{Name: "vars", Kind: anyKind, Default: "None", Doc: "Dict of values for the template."},
 		{Name: "path", Kind: targetKind, Default: "None",
-			Doc: "Path in the task, of the file or the folder; None means /NAME."},
+			Doc: "Path of the file or folder in the task; None means /NAME."},
 		{Name: "mode", Kind: intKind(0, 0o777), Default: "0o444", Doc: "Permissions of each file."},
 		onChangeParam,
 	},

@@ -6,22 +6,22 @@ import (
 	"orch/builtins/formats"
 )
 
-const sortedDoc = " Dicts have their keys in alphabetical order."
+const sortedDoc = " Dict keys are sorted alphabetically."
 
 // decodeFuncs decode the text of a file.
 var decodeFuncs = []*Func{
-	decoder("yaml", "value", "Decodes a text in YAML, with one document.\n"+
+	decoder("yaml", "value", "Decodes a single YAML document.\n"+
 		"Keys and dates are strings; duplicate keys are errors."+sortedDoc,
 		`limits = yaml(file("limits.yaml"))`, formats.YAML),
-	decoder("toml", "dict", "Decodes a text in TOML.\n"+
+	decoder("toml", "dict", "Decodes a TOML document.\n"+
 		"Dates and times are strings."+sortedDoc,
 		`settings = toml(file("settings.toml"))`,
 		func(text []byte) (any, error) { return formats.TOML(text) }),
-	decoder("csv", "list", "Decodes a text of comma-separated values to a list of dicts.\n"+
+	decoder("csv", "list", "Decodes comma-separated values into a list of dicts.\n"+
 		"The first line names the columns. All values are strings.",
 		`hosts = [row["host"] for row in csv(file("hosts.csv"))]`,
 		func(text []byte) (any, error) { return formats.CSV(text) }),
-	decoder("env_file", "dict", "Decodes the lines NAME=VALUE of a .env file, for env.\n"+
+	decoder("env_file", "dict", "Decodes the NAME=VALUE lines of a .env file into a dict for env.\n"+
 		"Lines may start with export and end with a # comment. A value may be in single quotes, or in double quotes "+
 		"with \\n, \\t, \\\" and \\\\. Variables such as ${HOME} are not expanded.",
 		`service("web", image = "nginx", env = env_file(file("web.env")))`,
@@ -34,7 +34,7 @@ func decoder(name, returns, doc, example string, decode func([]byte) (any, error
 	return &Func{
 		Name: name, Doc: doc, Returns: returns, Example: example,
 		Params: []Param{{Name: "text", Kind: textKind, Position: true, Secrets: true,
-			Doc: "The text, such as that of file(PATH)."}},
+			Doc: "Text to decode, such as file(PATH)."}},
 		build: func(c *call) (starlark.Value, error) {
 			if c.bad {
 				return nil, ErrReported

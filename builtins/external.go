@@ -28,9 +28,9 @@ const externalService = "external"
 
 var externalFunc = &Func{
 	Name: "external",
-	Doc: "A service or job of another stack, to wait for and to connect to. Both services need a network that one " +
-		"of the stacks shares: network(shared = True).\n" +
-		"Attributes: .stack, .name, .host and .url(port, scheme = \"http\"), which work like those of service().",
+	Doc: "Refers to a service or job in another stack, so that you can wait for it and connect to it. Both services " +
+		"must be on a network that one of the stacks shares with network(shared = True).\n" +
+		`Attributes: .stack, .name, .host and .url(port, scheme = "http"), which work as they do for service().`,
 	Returns: externalService,
 	Params: []Param{
 		{Name: "id", Kind: serviceIDKind, Position: true,
@@ -60,7 +60,7 @@ web = service(
 // externalMethods are the attributes of external() beside its argument.
 var externalMethods = []*Func{
 	{Name: "stack", Returns: "str", attribute: true, Doc: "The name of its stack."},
-	{Name: "name", Returns: "str", attribute: true, Doc: "Its name in the stack."},
+	{Name: "name", Returns: "str", attribute: true, Doc: "Its name within the stack."},
 	hostAttribute, urlFunc,
 }
 

@@ -11,12 +11,12 @@ import (
 
 // probing are the parameters that all health checks share.
 var probing = []Param{
-	{Name: "interval", Kind: durationKind, Default: `"10s"`, Doc: "Time between two checks."},
-	{Name: "timeout", Kind: durationKind, Default: `"3s"`, Doc: "How long one check may take."},
+	{Name: "interval", Kind: durationKind, Default: `"10s"`, Doc: "Time between checks."},
+	{Name: "timeout", Kind: durationKind, Default: `"3s"`, Doc: "Time limit for one check."},
 	{Name: "retries", Kind: intKind(1, maxHealthRetries), Default: "3",
-		Doc: "Consecutive failures until a task counts as unhealthy."},
+		Doc: "Number of consecutive failures after which a task is unhealthy."},
 	{Name: "start_period", Kind: durationKind, Default: `"0s"`,
-		Doc: "Failures during this time after the start don't count."},
+		Doc: "Time after the start during which failures don't count."},
 }
 
 // healthFunc completes f, a function of the module health; fill sets what is its own.
@@ -51,7 +51,7 @@ var healthFuncs = []*Func{
 		Params: []Param{
 			{Name: "path", Kind: textKind, Position: true, Doc: `Path to GET, starting with "/".`},
 			{Name: "port", Kind: portNumberKind, Doc: "Port of the task."},
-			{Name: "status", Kind: intKind(100, 599), Default: "200", Doc: "Status that means healthy."},
+			{Name: "status", Kind: intKind(100, 599), Default: "200", Doc: "Expected status code."},
 		},
 		Example: `health.http("/ping", port = 8086, status = 204)`,
 	}, func(c *call, h *api.HealthCheck) {
@@ -75,7 +75,7 @@ var healthFuncs = []*Func{
 	}),
 	healthFunc(&Func{
 		Name: "health.cmd",
-		Doc:  "Healthy while a command in the task exits with 0.",
+		Doc:  "Healthy while a command in the task exits with code 0.",
 		Params: []Param{
 			{Name: "command", Kind: argvKind, Position: true, Doc: "Program and arguments; no shell."},
 		},
@@ -88,8 +88,8 @@ var healthFuncs = []*Func{
 	}),
 	{
 		Name: "health.none",
-		Doc: "No check: a task is ready as soon as it runs, whatever its image declares.\n" +
-			"Without `health`, the HEALTHCHECK of the image counts.",
+		Doc: "Disables the health check: a task is ready as soon as it runs, whatever its image declares.\n" +
+			"A service without `health` uses the image's HEALTHCHECK.",
 		Returns: "health",
 		Example: `health.none()`,
 		build: func(c *call) (starlark.Value, error) {

@@ -58,21 +58,21 @@ func (c *call) steadyName(arg, name string) {
 
 var networkFunc = &Func{
 	Name:    "network",
-	Doc:     "A network of the stack; its services reach each other by name.",
+	Doc:     "A network on which services reach each other by name.",
 	Returns: "network",
 	Params: []Param{
 		{Name: "name", Kind: textKind, Position: true,
-			Doc: "Name in the stack; of an external network, its name in Docker or STACK/NETWORK."},
+			Doc: "Name within the stack. For an external network, its name in Docker, or STACK/NETWORK."},
 		{Name: "shared", Kind: boolKind, Default: "False",
-			Doc: "Let services of other stacks join it, by network(\"STACK/NETWORK\", external = True)."},
+			Doc: `Allow services in other stacks to join it with network("STACK/NETWORK", external = True).`},
 		{Name: "encrypted", Kind: boolKind, Default: "True", Doc: "Encrypt traffic between hosts."},
 		{Name: "internal", Kind: boolKind, Default: "False",
-			Doc: "Isolate it: its tasks reach each other and can resolve the cluster's names, but reach no other " +
-				"network or host."},
+			Doc: "Isolate the network: its tasks can reach each other and resolve the cluster's names, but can't " +
+				"reach any other network or host."},
 		{Name: "subnet", Kind: textKind, Default: "None",
-			Doc: `Addresses to use, such as "10.20.0.0/24"; None lets orch choose.`},
+			Doc: `Address range, such as "10.20.0.0/24"; None lets orch choose.`},
 		{Name: "external", Kind: boolKind, Default: "False",
-			Doc: "It exists already: a shared network of another stack, or a network of Docker on the nodes."},
+			Doc: "Use an existing network: one that another stack shares, or a Docker network on the nodes."},
 		{Name: "labels", Kind: dict(scalarKind), Default: "{}", Doc: "Labels of the network."},
 	},
 	Elsewhere: map[string]string{
@@ -102,22 +102,23 @@ var networkFunc = &Func{
 var portFunc = &Func{
 	Name: "port",
 	Doc: "A port that a service listens on.\n" +
-		"In a list of ports, an int stands for port(INT).",
+		"In a list of ports, an int is short for port(INT).",
 	Returns: "port",
 	Params: []Param{
 		{Name: "target", Kind: portNumberKind, Position: true, Doc: "Port that the program listens on."},
-		{Name: "publish", Kind: portNumberKind, Default: "None", Doc: "Port to open on every node; None opens none."},
+		{Name: "publish", Kind: portNumberKind, Default: "None",
+			Doc: "Port to open on every node; None leaves the port unpublished."},
 		{Name: "protocol", Kind: choice("tcp", "udp", "http"), Default: `"tcp"`,
-			Doc: "What is balanced. tcp: connections. http: requests; connections of clients outlive tasks. " +
-				"udp: datagrams; all of a client go to one task."},
+			Doc: "How traffic is load balanced. tcp: per connection. http: per request, so client connections " +
+				"outlive tasks. udp: per client, so all of a client's datagrams go to one task."},
 		{Name: "mode", Kind: choice("ingress", "host"), Default: `"ingress"`,
-			Doc: "ingress: every node listens and balances over the ready tasks. " +
-				"host: the task itself occupies the port on its node."},
+			Doc: "ingress: every node listens, and balances across the ready tasks. host: the task itself holds the " +
+				"port on its node."},
 		{Name: "host_ip", Kind: textKind, Default: "None", Doc: "Address to listen on; None means all addresses."},
 		{Name: "proxy_protocol", Kind: boolKind, Default: "False",
-			Doc: "tcp only: send the client's address to the task by PROXY protocol, version 2."},
+			Doc: "Send the client's address to the task with version 2 of the PROXY protocol. Only for tcp."},
 		{Name: "name", Kind: textKind, Default: "None",
-			Doc: `Name for SRV lookups: "metrics" is found as _metrics._tcp.SERVICE.`},
+			Doc: `Name for SRV lookups: "metrics" resolves as _metrics._tcp.SERVICE.`},
 	},
 	Example: `port(8888, publish = 80)`,
 	build: func(c *call) (starlark.Value, error) {

@@ -19,20 +19,22 @@ var recipientKind = Kind{Name: "secret or job", Stub: "secret_ | job_", read: fu
 
 var notifyFunc = &Func{
 	Name: "notify",
-	Doc: "Sends events of the stack to a webhook, or runs a job for each.\n" +
-		"They arrive in order. A delivery that fails is retried for an hour; `orch webhook ls` shows why.",
+	Doc: "Sends the stack's events to a webhook, or runs a job for each event.\n" +
+		"Events are delivered in order. A failed delivery is retried for an hour, and `orch webhook ls` shows why it " +
+		"failed.",
 	Returns: "notify",
 	Params: []Param{
 		{Name: "to", Kind: recipientKind, Position: true,
-			Doc: "A secret whose value is the URL; or a job of the stack, which gets the text as its last argument " +
-				"and runs at no other time."},
+			Doc: "A secret that holds the URL, or a job in the stack. The job receives the text as its last " +
+				"argument, and runs at no other time."},
 		{Name: "on", Kind: list(textKind), Default: "[]",
-			Doc: `Types of events, as ` + "`orch events`" + ` shows them: ["release.*", "node.down"]. Without any, ` +
-				"those of the stack after which somebody may have to act."},
+			Doc: "Event types, as shown by `orch events`: [\"release.*\", \"node.down\"]. The default is the stack's " +
+				"events that may need someone's attention."},
 		{Name: "template", Kind: textKind, Default: "None",
-			Doc: "The text, with the fields " + strings.Join(spec.TemplateFields, " ") + `. None means "{text}".`},
+			Doc: "Message text, with the fields " + strings.Join(spec.TemplateFields, " ") + `. None means "{text}".`},
 		{Name: "format", Kind: choice(api.FormatJSON, api.FormatSlack, api.FormatDiscord), Default: "None",
-			Doc: "Of requests to a URL. None: that of Slack or Discord for their URLs, else json."},
+			Doc: "Format of the requests to a URL. None means the Slack or Discord format for their URLs, and " +
+				"otherwise json."},
 	},
 	Example: `notify(secret("chat", from_env = "CHAT_URL"), on = ["release.*"], template = "{stack}: {message}")`,
 	build: func(c *call) (starlark.Value, error) {

@@ -16,28 +16,32 @@ var ParamTypes = []string{"string", "int", "float", "bool", "list", "dict"}
 
 var paramFunc = &Func{
 	Name: "param",
-	Doc: "A parameter of the playbook, set at each run by --set NAME=VALUE, --params FILE or --env NAME.\n" +
-		"Only the root playbook may call it, with a literal name, so that `orch params` can list them. " +
-		"Without default it must be set; default = None makes it None when it isn't set.",
+	Doc: "Declares a playbook parameter, which you set with --set NAME=VALUE, --params FILE or --env NAME.\n" +
+		"Only the root playbook may call it, and the name must be a literal, so that `orch params` can list all " +
+		"parameters. A parameter without a default is required; use default = None to make it optional.",
 	Returns: "the value",
 	Params: []Param{
-		{Name: "name", Kind: textKind, Position: true, Doc: "Name for --set, as a literal."},
+		{Name: "name", Kind: textKind, Position: true, Doc: "Name to use with --set, as a string literal."},
 		{Name: "default", Kind: anyKind, Default: "None",
-			Doc: "Value if it isn't set; it also determines the type. A list or dict is copied, so the playbook may " +
-				"change what it gets."},
+			Doc: "Value to use if the parameter isn't set. It also determines the type. A list or dict is copied, so " +
+				"the playbook may modify the result."},
 		{Name: "type", Kind: choice(ParamTypes...), Default: "None",
-			Doc: "Type; None means the default's, else string. A list or dict is set as JSON, a list also as a,b,c."},
-		{Name: "choices", Kind: anyKind, Default: "None", Doc: "List of the allowed values."},
-		{Name: "min", Kind: boundKind, Default: "None", Doc: "Smallest number allowed, also in a list or dict."},
-		{Name: "max", Kind: boundKind, Default: "None", Doc: "Largest number allowed, also in a list or dict."},
+			Doc: "Type of the value; None means the default's type, or else string. Set a list or dict as JSON; a " +
+				"list can also be written as a,b,c."},
+		{Name: "choices", Kind: anyKind, Default: "None", Doc: "List of allowed values."},
+		{Name: "min", Kind: boundKind, Default: "None",
+			Doc: "Smallest allowed number. Also applies to the numbers in a list or dict."},
+		{Name: "max", Kind: boundKind, Default: "None",
+			Doc: "Largest allowed number. Also applies to the numbers in a list or dict."},
 		{Name: "pattern", Kind: textKind, Default: "None",
-			Doc: "Regular expression (RE2) that the whole string must match, or each string of a list or dict."},
+			Doc: "Regular expression (RE2) that the whole string must match. Also applies to the strings in a list " +
+				"or dict."},
 		{Name: "of", Kind: choice("string", "int", "float", "bool"), Default: "None",
 			Doc: "Type of a list's elements, or of a dict's values: with \"int\", --set ports=80,443 sets numbers."},
 		{Name: "keys", Kind: keysKind, Default: "None",
-			Doc: `Keys that a dict may have: ["cpus", "memory"], or with the types of their values, ` +
-				`{"cpus": "float", "memory": "string"}. All may be missing.`},
-		{Name: "doc", Kind: textKind, Default: "None", Doc: "What it is for; `orch params` shows it."},
+			Doc: `Keys that a dict may have, as ["cpus", "memory"] or, with the types of their values, as {"cpus": ` +
+				`"float", "memory": "string"}. All keys are optional.`},
+		{Name: "doc", Kind: textKind, Default: "None", Doc: "Description, shown by `orch params`."},
 	},
 	Example: `replicas = param("replicas", default = 3, min = 1, max = 9, doc = "Number of web servers")`,
 }

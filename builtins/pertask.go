@@ -14,20 +14,20 @@ import (
 // taskAttributes document task, whose attributes are placeholders.
 var taskAttributes = []*Func{
 	{Name: "task", Returns: "task", attribute: true,
-		Doc: "Values that differ from task to task, for use in texts.\n" +
-			"They work in a service's hostname, env, labels, command and entrypoint, in the names of volumes and the " +
-			"paths of bind(), and in the contents of configs. Each is text that is filled in when a task is " +
-			"created: a playbook can join it with other text, but not compare it or calculate with it.\n" +
+		Doc: "Per-task values, for use in strings.\n" +
+			"They work in a service's hostname, env, labels, command and entrypoint, in volume names, in the paths " +
+			"of bind(), and in the content of configs. Each is a placeholder that is filled in when a task is " +
+			"created, so a playbook can join it with other strings, but can't compare it or calculate with it.\n" +
 			"A volume whose name contains task.slot is a separate volume for each slot.",
 		Example: `data = volume("kafka-" + task.slot)
 kafka = service("kafka", image = "kafka:4", replicas = 3, hostname = "kafka-" + task.slot,
     env = {"BROKER_ID": task.slot}, mounts = [mount(data, "/data")])`},
 	{Name: "task.slot", Returns: "str", attribute: true,
-		Doc: "The slot's number in its service, from \"1\".\n" +
+		Doc: "The slot's number within its service, starting at \"1\".\n" +
 			"It stays the same when a task is replaced. For a global service, it is the node's name."},
 	{Name: "task.node", Returns: "str", attribute: true, Doc: "Name of the node that the task runs on."},
 	{Name: "task.id", Returns: "str", attribute: true,
-		Doc: `The task's id, "STACK/SERVICE.SLOT#ATTEMPT"; each replacement has a new one.`},
+		Doc: `The task's ID, "STACK/SERVICE.SLOT#ATTEMPT"; each replacement has a new one.`},
 	{Name: "task.service", Returns: "str", attribute: true, Doc: "Name of the task's service."},
 	{Name: "task.stack", Returns: "str", attribute: true, Doc: "Name of the task's stack."},
 	nodeLabelFunc,
@@ -35,9 +35,9 @@ kafka = service("kafka", image = "kafka:4", replicas = 3, hostname = "kafka-" + 
 
 var nodeLabelFunc = &Func{
 	Name: "task.node_label", Returns: "str",
-	Doc: "Value of a label of the node that the task runs on.\n" +
-		"It is empty on nodes without the label; `orch plan` and `orch run` warn of them. A running task keeps the " +
-		"value that it started with. The name of a volume can't contain it, as labels change.",
+	Doc: "Value of a label on the node that the task runs on.\n" +
+		"It is empty on nodes without the label, and `orch plan` and `orch run` warn about such nodes. A running " +
+		"task keeps the value that it started with. A volume name can't contain it, because labels can change.",
 	Params: []Param{
 		{Name: "name", Kind: checked(textKind, checkLabel), Position: true,
 			Doc: "Name of the label, as in `orch node label NODE NAME=VALUE`."},

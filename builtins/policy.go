@@ -12,11 +12,11 @@ import (
 
 var resourcesFunc = &Func{
 	Name:    "resources",
-	Doc:     "What a task reserves on its node, and its limits.",
+	Doc:     "Resource reservations and limits for a task.",
 	Returns: "resources",
 	Params: []Param{
 		{Name: "cpus", Kind: cpusKind, Default: "None",
-			Doc: "CPUs to reserve; a task runs only on a node that has them free."},
+			Doc: "CPUs to reserve. A task runs only on a node that has this many unreserved."},
 		{Name: "memory", Kind: sizeKind, Default: "None", Doc: "Memory to reserve."},
 		{Name: "cpus_limit", Kind: cpusKind, Default: "None", Doc: "Maximum number of CPUs; None means no limit."},
 		{Name: "memory_limit", Kind: sizeKind, Default: "None",
@@ -42,18 +42,18 @@ var resourcesFunc = &Func{
 
 var restartFunc = &Func{
 	Name: "restart",
-	Doc: "Restart policy: when tasks that ended are replaced.\n" +
+	Doc: "Restart policy: when to replace tasks that have exited.\n" +
 		"The delay doubles with each restart (exponential backoff) and is reset after a healthy period.",
 	Returns: "restart",
 	Params: []Param{
 		{Name: "condition", Kind: choice("any", "on-failure", "none"), Default: `"any"`, Position: true,
-			Doc: "Which exits lead to a restart."},
+			Doc: "Which exits cause a restart."},
 		{Name: "delay", Kind: durationKind, Default: `"1s"`,
-			Doc: "Delay before the first restart; it doubles with each."},
-		{Name: "max_delay", Kind: durationKind, Default: `"1m"`, Doc: "Longest delay."},
+			Doc: "Delay before the first restart. It doubles with each further restart."},
+		{Name: "max_delay", Kind: durationKind, Default: `"1m"`, Doc: "Maximum delay."},
 		{Name: "max_attempts", Kind: countKind, Default: "0", Doc: "Maximum number of restarts; 0 means no limit."},
 		{Name: "window", Kind: durationKind, Default: "None",
-			Doc: "Count only restarts within this time; None counts all."},
+			Doc: "Count only the restarts within this period; None counts all."},
 	},
 	Elsewhere: map[string]string{"name": "use condition"},
 	Example:   `restart("on-failure", max_attempts = 5)`,
@@ -90,8 +90,8 @@ func dependencyFunc(condition, doc, example string) *Func {
 		Name: condition, Doc: doc, Returns: "dependency",
 		Params: []Param{
 			{Name: "of", Kind: dependencyTarget, Position: true,
-				Doc: "Service or job to wait for; of another stack: external(\"STACK/NAME\")."},
-			{Name: "timeout", Kind: durationKind, Default: `"5m"`, Doc: "How long to wait before it counts as failed."},
+				Doc: `Service or job to wait for. For one in another stack, use external("STACK/NAME").`},
+			{Name: "timeout", Kind: durationKind, Default: `"5m"`, Doc: "How long to wait before failing."},
 		},
 		Example: example,
 		build: func(c *call) (starlark.Value, error) {
@@ -111,7 +111,7 @@ func dependencyFunc(condition, doc, example string) *Func {
 }
 
 var dependencyFuncs = []*Func{
-	dependencyFunc("started", "Waits until all tasks of a service run.", `depends_on = [started(db)]`),
+	dependencyFunc("started", "Waits until all tasks of a service are running.", `depends_on = [started(db)]`),
 	dependencyFunc("ready", "Waits until all tasks of a service are healthy.", `depends_on = [ready(db)]`),
 	dependencyFunc("done", "Waits until a job has succeeded.", `depends_on = [done(migrate)]`),
 }

@@ -42,14 +42,14 @@ var webKind = Kind{Name: "url", Stub: "str", read: func(v starlark.Value) (any, 
 
 func timeoutParam(def string) Param {
 	return Param{Name: "timeout", Kind: durationKind, Default: def,
-		Doc: "How long the answer may take; a later one is bad."}
+		Doc: "Time limit for the response. The probe fails if it takes longer."}
 }
 
 // bounds are the parameters of probes that judge a number.
 var bounds = []Param{
-	{Name: "below", Kind: numberKind, Default: "None", Doc: "Good if the number is less than this."},
+	{Name: "below", Kind: numberKind, Default: "None", Doc: "Pass if the value is less than this."},
 	{Name: "above", Kind: numberKind, Default: "None",
-		Doc: "Good if the number is more than this. With below, both must hold."},
+		Doc: "Pass if the value is greater than this. If below is also set, both must hold."},
 	timeoutParam(`"5s"`),
 }
 
@@ -89,10 +89,10 @@ func (c *call) bounds(p *api.Probe) {
 var probeFuncs = []*Func{
 	probeFunc(&Func{
 		Name: "probe.http",
-		Doc:  "Good if an HTTP GET returns the expected status.",
+		Doc:  "Passes if an HTTP GET returns the expected status.",
 		Params: []Param{
 			{Name: "url", Kind: webKind, Position: true, Doc: "URL to GET; it may start with a service's .url(port)."},
-			{Name: "status", Kind: intKind(100, 599), Default: "200", Doc: "Status that is good."},
+			{Name: "status", Kind: intKind(100, 599), Default: "200", Doc: "Expected status code."},
 			timeoutParam(`"5s"`),
 		},
 		Example: `r.check(probe.http(web.url(80) + "/ready"))`,
@@ -101,10 +101,10 @@ var probeFuncs = []*Func{
 	}),
 	probeFunc(&Func{
 		Name: "probe.metric",
-		Doc: "Queries Prometheus: good if the resulting number is within the bounds.\n" +
-			"No result is bad.",
+		Doc: "Queries Prometheus, and passes if the result is within the bounds.\n" +
+			"The probe fails if the query returns no result.",
 		Params: append([]Param{
-			{Name: "prometheus_url", Kind: webKind, Position: true, Doc: "URL of Prometheus."},
+			{Name: "prometheus_url", Kind: webKind, Position: true, Doc: "URL of the Prometheus server."},
 			{Name: "query", Kind: textKind, Position: true, Doc: "PromQL query that returns one number."},
 		}, bounds...),
 		Example: `r.analyze(probe.metric("http://prometheus:9090", "rate(errors[1m])", below = 0.01))`,
@@ -114,10 +114,10 @@ var probeFuncs = []*Func{
 	}),
 	probeFunc(&Func{
 		Name: "probe.influx",
-		Doc: "Queries InfluxDB: good if the resulting number is within the bounds.\n" +
-			"No result is bad.",
+		Doc: "Queries InfluxDB, and passes if the result is within the bounds.\n" +
+			"The probe fails if the query returns no result.",
 		Params: append([]Param{
-			{Name: "url", Kind: webKind, Position: true, Doc: "URL of InfluxDB."},
+			{Name: "url", Kind: webKind, Position: true, Doc: "URL of the InfluxDB server."},
 			{Name: "db", Kind: textKind, Position: true, Doc: "Name of the database."},
 			{Name: "query", Kind: textKind, Position: true, Doc: "InfluxQL query that returns one number."},
 		}, bounds...),
@@ -131,7 +131,7 @@ var probeFuncs = []*Func{
 	}),
 	probeFunc(&Func{
 		Name: "probe.exec",
-		Doc:  "Good if a command in a task of the new version exits with 0.",
+		Doc:  "Passes if a command in a task of the new version exits with code 0.",
 		Params: []Param{
 			{Name: "command", Kind: argvKind, Position: true, Doc: "Program and arguments; no shell."},
 			timeoutParam(`"10s"`),
@@ -145,17 +145,20 @@ var probeFuncs = []*Func{
 	}),
 	probeFunc(&Func{
 		Name: "probe.traffic",
-		Doc: "Judges the traffic of the new version, as counted by the cluster's own ingress.\n" +
-			`It covers published ports: requests of protocol "http", connections of "tcp". Too little traffic is bad.`,
+		Doc: "Checks the new version's traffic, as counted by the cluster's own ingress.\n" +
+			`It covers published ports, and counts requests for protocol "http" and connections for "tcp". The probe ` +
+			"fails if there is too little traffic.",
 		Params: append([]Param{
 			{Name: "metric", Kind: choice("error_rate", "requests", "p50", "p90", "p99"), Position: true,
-				Doc: "error_rate: fraction of the requests, 0 to 1, that were answered with a status of 500 or more, " +
-					"or that no task accepted. requests: their number. p50, p90, p99: percentile of the seconds " +
-					"until the response started (tcp: until a task accepted the connection), at most 19 % too high."},
+				Doc: "error_rate: the fraction of requests, from 0 to 1, that got a status of 500 or higher or that " +
+					"no task accepted. requests: the number of requests. p50, p90, p99: a percentile of the time in " +
+					"seconds until the response started (for tcp, until a task accepted the connection), " +
+					"overestimated by at most 19%."},
 			windowParam(`"30s"`),
-			{Name: "least", Kind: intKind(1, 1<<31-1), Default: "1", Doc: "Minimum number of requests to judge by."},
+			{Name: "least", Kind: intKind(1, 1<<31-1), Default: "1",
+				Doc: "Minimum number of requests that the probe needs."},
 			{Name: "version", Kind: choice("new", "old"), Default: `"new"`,
-				Doc: "Whose traffic: that of the version being rolled out, or of the one before."},
+				Doc: "Which version to check: the one being rolled out, or the previous one."},
 		}, bounds...),
 		Example: `r.analyze(probe.traffic("error_rate", below = 0.01), interval = "10s", count = 6)`,
 	}, func(c *call, p *api.Probe) {
@@ -167,7 +170,7 @@ var probeFuncs = []*Func{
 }
 
 func windowParam(def string) Param {
-	return Param{Name: "window", Kind: durationKind, Default: def, Doc: "How far to look back; 5s to 5m."}
+	return Param{Name: "window", Kind: durationKind, Default: def, Doc: "How far to look back, from 5s to 5m."}
 }
 
 func (c *call) window(p *api.Probe) {

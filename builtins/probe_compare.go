@@ -16,22 +16,22 @@ var marginKind = Kind{Name: "number", Stub: "float", read: func(v starlark.Value
 
 func percentileParam(name, def string) Param {
 	return Param{Name: name, Kind: marginKind, Default: def,
-		Doc: "By what part this percentile of the latency may be higher: 0.25 allows 25 % more."}
+		Doc: "Allowed relative increase in this latency percentile: 0.25 allows 25% more."}
 }
 
 var compareMetrics = []string{api.TrafficErrorRate, api.TrafficP50, api.TrafficP90, api.TrafficP99}
 
 var compareFunc = probeFunc(&Func{
 	Name: "probe.compare",
-	Doc: "Compares the traffic of the new version with that of the old one; good unless it is worse.\n" +
-		"Both are counted by the cluster's own ingress during the same time; see probe.traffic. A metric is worse if " +
-		"the new version's whole confidence interval (99 %) is above the old one's and the margin: chance alone does " +
-		"that less than once in 100 times. The intervals are Wilson's for the error rate, and those between order " +
-		"statistics for latencies. Too little traffic is bad. Latencies are counted in steps of 19 %, so a smaller " +
-		"difference is never seen.",
+	Doc: "Compares the new version's traffic with the old version's, and passes unless it is worse.\n" +
+		"The cluster's own ingress counts both over the same period; see probe.traffic. A metric is worse if the new " +
+		"version's entire 99% confidence interval lies above the old version's interval plus the margin, which " +
+		"happens by chance less than once in 100 times. The error rate uses Wilson intervals, and latencies use " +
+		"intervals between order statistics. The probe fails if there is too little traffic. Latencies are counted " +
+		"in buckets that are 19% apart, so smaller differences aren't detected.",
 	Params: []Param{
 		{Name: "error_rate", Kind: marginKind, Default: "None",
-			Doc: "How much the fraction of failed requests may be higher: 0.01 allows 3 % after 2 %."},
+			Doc: "Allowed increase in the fraction of failed requests: 0.01 allows a rise from 2% to 3%."},
 		percentileParam("p50", "None"), percentileParam("p90", "None"), percentileParam("p99", "None"),
 		windowParam(`"1m"`),
 		{Name: "least", Kind: intKind(1, 1<<31-1), Default: "100",

@@ -17,10 +17,10 @@ var libraryModules = map[string]string{
 
 // memberDocs explain the functions of these modules that their names don't explain.
 var memberDocs = map[string]string{
-	"json.decode":         "decode(text, default = ...): the value of a JSON text",
+	"json.decode":         "decode(text, default = ...): parses a JSON string",
 	"json.encode":         "encode(value): the value as JSON; structs become objects",
-	"json.encode_indent":  "encode_indent(value, prefix = \"\", indent = \"\\t\"): the same on several lines",
-	"json.indent":         "indent(text, prefix = \"\", indent = \"\\t\"): a JSON text on several lines",
+	"json.encode_indent":  "encode_indent(value, prefix = \"\", indent = \"\\t\"): the same, indented",
+	"json.indent":         "indent(text, prefix = \"\", indent = \"\\t\"): indents a JSON string",
 	"time.parse_duration": `parse_duration("1h30m"): a duration; sums and multiples of durations are durations, too`,
 }
 

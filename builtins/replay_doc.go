@@ -5,12 +5,13 @@ var rAttributes = []*Func{
 	{
 		Name: "r", Returns: "r", attribute: true,
 		Doc: "The first argument of a strategy, def NAME(r, ...): see rollout(strategy = ...).\n" +
-			"The function is called again from its top at every step. Steps that were taken before are not " +
-			"repeated: each call of r returns its result from the replicated log, until the first one that has no " +
-			"result yet. So a rollout survives a change of leader. The function must always do the same: it has " +
-			"neither clock nor network, only r.\n" +
-			"Calls that do something wait until their result is known, and return it with .ok, .reason (why not), " +
-			".slots, .failed and .removed (lists of slots). Every path must end with r.succeed() or r.fail().",
+			"The function is called again from the top at every step. Completed steps are not repeated: each call on " +
+			"r returns its result from the replicated log, up to the first call that has no result yet. This is how " +
+			"a rollout survives a leader change. The function must be deterministic, so it has no access to the " +
+			"clock or the network, only to r.\n" +
+			"Calls that perform an action wait until it has finished, and return a result with .ok, .reason (why it " +
+			"failed), and the slot lists .slots, .failed and .removed. Every path must end with r.succeed() or " +
+			"r.fail().",
 		Example: `def careful(r, bake = "5m"):
     for batch in r.batches([1, "25%"]):
         r.replace(batch)
@@ -25,7 +26,7 @@ var rAttributes = []*Func{
 	{Name: "r.service", Returns: "str", attribute: true, Doc: "The service's name."},
 	{Name: "r.mode", Returns: "str", attribute: true, Doc: `"replicated" or "global".`},
 	{Name: "r.replicas", Returns: "int", attribute: true,
-		Doc: "Number of slots wanted; for a global service, the number of nodes that it runs on."},
+		Doc: "Desired number of slots. For a global service, the number of nodes that it runs on."},
 }
 
 // rFuncs returns the tables of r, its attributes and its functions.

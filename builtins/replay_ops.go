@@ -77,10 +77,10 @@ var jobKind = Kind{Name: "job or its name", Stub: "job_ | str", read: func(v sta
 var (
 	groupParam = Param{Name: "name", Kind: textKind, Position: true, Doc: "Name of the surge: a-z, 0-9 and -."}
 	probeParam = Param{Name: "probe", Kind: kindOf("probe"), Position: true,
-		Doc: "From probe.http(), probe.metric() and so on."}
+		Doc: "A probe, such as probe.http() or probe.metric()."}
 	duringParam = Param{Name: "during", Kind: hoursKind, Default: "None",
-		Doc: "Count only time within these hours, and end within them: days, times and a time zone (UTC if left " +
-			`out), "Mon-Thu 09:00-17:00, Fri 09:00-12:00 Europe/Berlin".`}
+		Doc: "Count only the time within these hours, and finish within them. Give days, times and a time zone (UTC " +
+			`by default): "Mon-Thu 09:00-17:00, Fri 09:00-12:00 Europe/Berlin".`}
 	orderChoices = choice("start-first", "stop-first")
 	anyCountKind = intKind(1, maxSamples)
 )
@@ -92,13 +92,14 @@ var rMethods = []method{
 	{groupsFunc, func(p *Replay, c *call) (starlark.Value, error) { return p.slotsBy(c) }},
 	op(&Func{
 		Name: "r.replace",
-		Doc: "Replaces the tasks of slots by tasks of the new version.\n" +
-			"It doesn't wait until they are healthy.",
+		Doc: "Replaces the tasks in the given slots with tasks of the new version.\n" +
+			"It doesn't wait for them to become healthy.",
 		Params: []Param{
 			{Name: "slots", Kind: slotsKind, Position: true,
-				Doc: "Which slots, as r.slots() and r.batches() name them."},
+				Doc: "Slots to replace, as returned by r.slots() and r.batches()."},
 			{Name: "order", Kind: orderChoices, Default: "None", Position: true,
-				Doc: "start-first: the new task is ready before the old one stops. None means the order of rollout()."},
+				Doc: "start-first: the new task is ready before the old one stops. None means the order set in " +
+					"rollout()."},
 		},
 		Example: `r.replace(r.slots()[:1])`,
 	}, func(p *Replay, c *call) *api.Op {
@@ -117,9 +118,9 @@ var rMethods = []method{
 	}),
 	op(&Func{
 		Name: "r.surge",
-		Doc: "Starts tasks of the new version in addition to the service's own.\n" +
-			"Called again with the same name, it brings the surge to n tasks in total. .slots are their slots. " +
-			"Not ok if they can't run beside the old tasks.",
+		Doc: "Starts extra tasks of the new version, in addition to the service's regular tasks.\n" +
+			"Calling it again with the same name scales the surge to n tasks in total. The result's .slots lists " +
+			"their slots. It fails if they can't run next to the old tasks.",
 		Params: []Param{
 			groupParam,
 			{Name: "n", Kind: parallelismKind, Position: true,
@@ -136,8 +137,8 @@ var rMethods = []method{
 	}),
 	op(&Func{
 		Name: "r.adopt",
-		Doc: "Makes the tasks of a surge the service's own.\n" +
-			".slots are their slots, .removed the old slots that they replace.",
+		Doc: "Turns the tasks of a surge into regular tasks of the service.\n" +
+			"The result's .slots lists their slots, and .removed lists the old slots that they replace.",
 		Params:  []Param{groupParam},
 		Example: `r.adopt("canary")`,
 	}, func(p *Replay, c *call) *api.Op {
@@ -153,14 +154,16 @@ var rMethods = []method{
 	}),
 	op(&Func{
 		Name: "r.wait_healthy",
-		Doc: "Waits until slots are healthy with the new version.\n" +
-			".failed are the slots that failed, and those of earlier waits that have since failed twice in 10 minutes.",
+		Doc: "Waits until the given slots are healthy on the new version.\n" +
+			"The result's .failed lists the slots that failed, including slots from earlier waits that have since " +
+			"failed twice in 10 minutes.",
 		Params: []Param{
-			{Name: "slots", Kind: slotsOrGroupKind, Position: true, Doc: "Which slots, or the name of a surge."},
-			{Name: "min_healthy", Kind: durationKind, Default: `"0s"`, Doc: "How long each must stay healthy."},
+			{Name: "slots", Kind: slotsOrGroupKind, Position: true, Doc: "Slots to wait for, or the name of a surge."},
+			{Name: "min_healthy", Kind: durationKind, Default: `"0s"`, Doc: "How long each slot must stay healthy."},
 			{Name: "timeout", Kind: durationKind, Default: "None",
-				Doc: "Not ok if it takes longer; None lets the engine choose."},
-			{Name: "max_failed", Kind: countKind, Default: "0", Doc: "How many may fail; one more ends the wait."},
+				Doc: "Fail if the wait takes longer than this; None lets the engine choose."},
+			{Name: "max_failed", Kind: countKind, Default: "0",
+				Doc: "Number of slots that may fail. One more failure ends the wait."},
 			duringParam,
 		},
 		Example: `if not r.wait_healthy(batch, min_healthy = "30s").ok: ...`,
@@ -182,7 +185,7 @@ var rMethods = []method{
 	op(&Func{
 		Name: "r.pause",
 		Doc: "Waits for a fixed time.\n" +
-			`With during, r.pause("0s") waits until these hours start, and not at all within them.`,
+			`With during, r.pause("0s") waits until those hours start, and returns immediately within them.`,
 		Params: []Param{
 			{Name: "duration", Kind: durationKind, Position: true, Doc: "How long to wait."},
 			duringParam,
@@ -193,7 +196,7 @@ var rMethods = []method{
 	}),
 	op(&Func{
 		Name:    "r.check",
-		Doc:     "Asks a probe once; ok if it is good.",
+		Doc:     "Runs a probe once. The result is ok if it passes.",
 		Params:  []Param{probeParam},
 		Example: `r.check(probe.http(web.url(80)))`,
 	}, func(_ *Replay, c *call) *api.Op {
@@ -201,13 +204,13 @@ var rMethods = []method{
 	}),
 	op(&Func{
 		Name: "r.analyze",
-		Doc: "Asks a probe repeatedly; ok if it was good often enough.\n" +
-			"It ends as soon as the probe was bad too often.",
+		Doc: "Runs a probe repeatedly. The result is ok if it passes often enough.\n" +
+			"It returns as soon as the probe has failed more than fail_limit times.",
 		Params: []Param{
 			probeParam,
-			{Name: "interval", Kind: durationKind, Default: `"10s"`, Doc: "Time between two samples."},
+			{Name: "interval", Kind: durationKind, Default: `"10s"`, Doc: "Time between samples."},
 			{Name: "count", Kind: anyCountKind, Default: "5", Doc: "Number of samples."},
-			{Name: "fail_limit", Kind: countKind, Default: "0", Doc: "How many samples may be bad."},
+			{Name: "fail_limit", Kind: countKind, Default: "0", Doc: "Number of samples that may fail."},
 		},
 		Example: `r.analyze(probe.metric("http://prometheus:9090", "errors", below = 1), interval = "30s", count = 10)`,
 	}, func(_ *Replay, c *call) *api.Op {
@@ -219,11 +222,11 @@ var rMethods = []method{
 	trafficOp,
 	op(&Func{
 		Name: "r.wait_signal",
-		Doc:  "Waits for an operator: `orch rollout promote SERVICE`.",
+		Doc:  "Waits for an operator's signal, such as `orch rollout promote SERVICE`.",
 		Params: []Param{
 			{Name: "name", Kind: textKind, Default: `"promote"`, Position: true, Doc: "Name of the signal."},
 			{Name: "timeout", Kind: durationKind, Default: "None", Position: true,
-				Doc: "Not ok if no signal comes within this time; None means until the rollout's deadline."},
+				Doc: "Fail if no signal arrives within this time; None waits until the rollout's deadline."},
 		},
 		Example: `r.wait_signal("promote", timeout = "1h")`,
 	}, func(_ *Replay, c *call) *api.Op {
@@ -234,7 +237,7 @@ var rMethods = []method{
 	}),
 	op(&Func{
 		Name: "r.run",
-		Doc:  "Runs a job of the stack and waits for its end; ok if it succeeds.",
+		Doc:  "Runs one of the stack's jobs and waits for it to finish. The result is ok if it succeeds.",
 		Params: []Param{
 			{Name: "job", Kind: jobKind, Position: true, Doc: "The job or its name; declare it with on_demand = True."},
 		},
@@ -257,9 +260,9 @@ var rMethods = []method{
 	}),
 	op(&Func{
 		Name: "r.succeed",
-		Doc: "Ends the rollout as successful: later rollbacks return to this version.\n" +
-			"First the engine itself updates the slots that still lack the new version, all at once, drops surges " +
-			"that were not adopted, and waits until all slots are healthy.",
+		Doc: "Ends the rollout as successful, so that later rollbacks return to this version.\n" +
+			"Before that, the engine updates all slots that still lack the new version at once, drops surges that " +
+			"were not adopted, and waits until all slots are healthy.",
 		Example: `return r.succeed()`,
 	}, func(*Replay, *call) *api.Op {
 		return &api.Op{Kind: api.OpSucceed}

@@ -45,13 +45,13 @@ var sizesKind = Kind{
 
 var slotsFunc = &Func{
 	Name: "r.slots",
-	Doc: "The service's slots, as strings such as \"web.1\".\n" +
-		"These are the slots that the rollout started with, without those that r.adopt() replaced, and the adopted " +
-		"ones.",
+	Doc: "Returns the service's slots, as strings such as \"web.1\".\n" +
+		"These are the slots that the rollout started with, plus those that r.adopt() added, minus those that it " +
+		"replaced.",
 	Returns: "list of str",
 	Params: []Param{
 		{Name: "order", Kind: nodeKeyKind, Default: "None", Position: true,
-			Doc: `Sort them by this key of their nodes: "node.labels.zone".`},
+			Doc: `Node key to sort the slots by, such as "node.labels.zone".`},
 	},
 	Example: `for slot in r.slots(): r.replace([slot])`,
 }
@@ -63,23 +63,25 @@ var batchesFunc = &Func{
 	Params: []Param{
 		{Name: "size", Kind: sizesKind, Default: "None", Position: true,
 			Doc: `Slots per batch: a number, a percentage of the replicas such as "25%" (rounded up), or a list of ` +
-				"those, whose last applies to all further batches. None means 1, or with by, all slots that agree on " +
-				"it."},
+				"these, whose last entry applies to all remaining batches. None means 1 or, if by is set, all slots " +
+				"with the same value for that key."},
 		{Name: "slots", Kind: slotsKind, Default: "None", Doc: "Slots to split; None means r.slots()."},
 		{Name: "by", Kind: nodeKeyKind, Default: "None",
-			Doc: `Never mix slots whose nodes differ in this key: "node.labels.zone".`},
+			Doc: `Node key, such as "node.labels.zone". A batch never mixes slots whose nodes have different values ` +
+				"for it."},
 	},
 	Example: `for batch in r.batches([1, "25%"]): r.replace(batch)`,
 }
 
 var groupsFunc = &Func{
 	Name: "r.groups",
-	Doc: "The service's slots by a key of their nodes, as dict of lists, sorted by the key's value.\n" +
-		"It is the node that a slot had when the rollout started. Slots whose node lacks the label are in \"\", " +
-		"and so are adopted ones.",
+	Doc: "Groups the service's slots by a node key, and returns a dict of lists, sorted by the key's value.\n" +
+		"It uses the node that each slot was on when the rollout started. Adopted slots, and slots whose node lacks " +
+		`the label, are in the group "".`,
 	Returns: "dict",
 	Params: []Param{
-		{Name: "by", Kind: nodeKeyKind, Position: true, Doc: `Node key: "node.labels.zone", "node.hostname".`},
+		{Name: "by", Kind: nodeKeyKind, Position: true,
+			Doc: `Node key, such as "node.labels.zone" or "node.hostname".`},
 	},
 	Example: `zones = r.groups("node.labels.zone")
 r.replace(zones["a"])`,

@@ -38,20 +38,19 @@ var methodKind = Kind{Name: "HTTP method", Stub: "str", read: func(v starlark.Va
 var trafficOp = op(&Func{
 	Name: "r.traffic",
 	Doc: "Sets the new version's share of the traffic through published ports.\n" +
-		`It is a share of connections, or of requests with protocol "http". ` +
-		"It holds until the next r.traffic or the end of the rollout; " +
-		"a rollback takes all traffic from the new version. A version without a ready task gets none, whatever " +
-		"its share. " +
-		`With mirror, a version without traffic gets copies of requests (protocol "http"), marked by the header ` +
-		"X-Orch-Mirrored: true. Its responses are dropped, and no client waits for them. Meanwhile, probe.traffic " +
-		"and probe.compare judge both versions by the mirrored requests.",
+		`The share applies to connections or, with protocol "http", to requests. It lasts until the next r.traffic ` +
+		"or the end of the rollout, and a rollback removes all traffic from the new version. A version without a " +
+		"ready task gets no traffic, whatever its share. With mirror, a version without traffic receives copies of " +
+		`requests (protocol "http"), marked with the header X-Orch-Mirrored: true. Its responses are discarded, and ` +
+		"no client waits for them. During mirroring, probe.traffic and probe.compare evaluate both versions on the " +
+		"mirrored requests.",
 	Params: []Param{
 		{Name: "new", Kind: percentKind, Doc: `Percentage for the new version, 10 or "10%".`},
 		{Name: "mirror", Kind: percentKind, Default: "0",
-			Doc: `Percentage of the requests that are copied to the new version, 10 or "10%"; only with new = 0.`},
+			Doc: `Percentage of requests to copy to the new version, 10 or "10%". Requires new = 0.`},
 		{Name: "methods", Kind: list(methodKind), Default: "[]",
-			Doc: `Methods of the requests to copy, ["GET", "POST"]; [] means those that change nothing: ` +
-				"GET, HEAD, OPTIONS and TRACE."},
+			Doc: `HTTP methods to mirror, such as ["GET", "POST"]; [] means the safe methods: GET, HEAD, OPTIONS and ` +
+				"TRACE."},
 	},
 	Example: `r.traffic(new = 10)`,
 }, func(_ *Replay, c *call) *api.Op {

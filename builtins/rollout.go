@@ -41,52 +41,51 @@ var (
 
 var rolloutFunc = &Func{
 	Name: "rollout",
-	Doc: "How a service is updated to a new version: in batches, or by a strategy.\n" +
-		"A strategy is a function. @orch//rollout.star has rolling (used without a strategy), canary, blue_green, " +
-		"progressive, one_zone_at_a_time, rings and all_at_once; @orch//traffic.star has weighted_canary and " +
-		"dark_launch; @orch//database.star has expand_contract and primary_last. `orch doc NAME` explains each, " +
-		"and `orch doc r` how to write another. " +
-		"A rollback policy takes neither a strategy nor jobs: the engine itself rolls back.",
+	Doc: "How a service is updated to a new version: in batches, or with a strategy.\n" +
+		"A strategy is a function. @orch//rollout.star has rolling (the default), canary, blue_green, progressive, " +
+		"one_zone_at_a_time, rings and all_at_once; @orch//traffic.star has weighted_canary and dark_launch; " +
+		"@orch//database.star has expand_contract and primary_last. `orch doc NAME` describes each of them, and " +
+		"`orch doc r` explains how to write your own. A rollback policy can't have a strategy or jobs, because the " +
+		"engine performs rollbacks itself.",
 	Returns: "rollout",
 	Params: []Param{
 		{Name: "parallelism", Kind: parallelismKind, Default: "1",
 			Doc: `Number of tasks replaced at the same time, or a percentage such as "25%".`},
-		{Name: "delay", Kind: durationKind, Default: `"0s"`, Doc: "Pause between two batches."},
+		{Name: "delay", Kind: durationKind, Default: `"0s"`, Doc: "Pause between batches."},
 		{Name: "order", Kind: choice("start-first", "stop-first"), Default: "None",
-			Doc: "start-first: the new task is ready before the old one stops. " +
-				"stop-first: the old one stops before the new one starts. " +
-				"None means start-first, except where two tasks must not run side by side: services that write to a " +
-				"volume or a path of their host (unless it is shared), use a device, or listen on fixed ports of " +
-				"their host are updated stop-first, as are all with max_surge = 0, and slots that have room only " +
-				"where their old task runs. With a strategy it is the default of r.replace."},
+			Doc: "start-first: the new task is ready before the old one stops. stop-first: the old task stops before " +
+				"the new one starts. None means start-first, unless two tasks can't run side by side. That is the " +
+				"case for services that write to a volume or host path that isn't shared, use a device, listen on " +
+				"fixed host ports or have max_surge = 0, and for slots that only fit on the node of their old task. " +
+				"With a strategy, this is the default order of r.replace."},
 		{Name: "monitor", Kind: durationKind, Default: `"10s"`,
-			Doc: "How long new tasks must stay ready before they count as good: in each batch, in a first release, " +
-				"and after scaling. A strategy monitors its tasks by itself; " +
-				"this applies to those that it doesn't see."},
+			Doc: "How long new tasks must stay ready to count as successful. Applies to each batch, to a first " +
+				"release, and after scaling. A strategy monitors its own tasks, so with one, this applies only to " +
+				"tasks that it doesn't see."},
 		{Name: "max_failure_ratio", Kind: ratioKind(), Default: "0.0",
-			Doc: "Fraction of the tasks that may fail, 0 to 1."},
+			Doc: "Fraction of tasks that may fail, from 0 to 1."},
 		{Name: "on_failure", Kind: choice("rollback", "pause", "continue"), Default: `"rollback"`,
-			Doc: "What to do when more tasks fail. With a strategy: when the deadline passes, or a job of before or " +
-				"after fails."},
+			Doc: "What to do when too many tasks fail. With a strategy: what to do when the deadline passes, or a " +
+				"job in before or after fails."},
 		{Name: "min_available", Kind: shareKind, Default: "None",
 			Doc: `Number of tasks that keep serving throughout, or a percentage such as "75%". ` +
 				"None means all but parallelism."},
 		{Name: "max_surge", Kind: shareKind, Default: "None",
-			Doc: `Maximum number of tasks in addition to the service's own, or a percentage such as "25%". ` +
-				"None means as many as it has."},
+			Doc: `Maximum number of extra tasks, or a percentage such as "25%". None means as many as the service ` +
+				"has replicas."},
 		{Name: "deadline", Kind: durationKind, Default: "None",
-			Doc: "How long the whole rollout may take; None means 24h."},
+			Doc: "Time limit for the whole rollout; None means 24h."},
 		{Name: "supersede", Kind: choice("cancel", "queue"), Default: "None",
-			Doc: "What a newer version does to a rollout in progress: cancel ends it there, queue waits until it has " +
-				"ended. None means cancel."},
+			Doc: "What a newer version does to a rollout in progress. cancel: it ends that rollout. queue: it waits " +
+				"for that rollout to finish. None means cancel."},
 		{Name: "before", Kind: servicesKind("job"), Default: "[]",
-			Doc: "Jobs of the stack to run first, one after the other. They run at no other time."},
+			Doc: "Jobs to run before the update, one after another. They run at no other time."},
 		{Name: "after", Kind: servicesKind("job"), Default: "[]",
-			Doc: "Jobs of the stack to run before the rollout counts as succeeded. They run at no other time."},
+			Doc: "Jobs to run after the update, before the rollout counts as successful. They run at no other time."},
 		{Name: "strategy", Kind: strategyKind, Default: "None",
-			Doc: "Function that carries out the rollout, defined by def NAME(r, ...) at the top level of a module."},
+			Doc: "Function that performs the rollout, defined as def NAME(r, ...) at the top level of a module."},
 		{Name: "params", Kind: anyKind, Default: "None",
-			Doc: "Dict of the function's further arguments: values that JSON can hold."},
+			Doc: "Dict of additional arguments for the strategy. The values must be representable as JSON."},
 	},
 	Elsewhere: map[string]string{
 		"failure_action":    "use on_failure",

@@ -16,11 +16,11 @@ import (
 
 var certFunc = &Func{
 	Name:    "cert",
-	Doc:     "The certificate of a route, from two secrets that hold PEM files.",
+	Doc:     "Your own certificate for a route, from two secrets that hold PEM files.",
 	Returns: "cert",
 	Params: []Param{
 		{Name: "chain", Kind: kindOf("secret"), Position: true,
-			Doc: "Secret with the certificate, followed by those of its CAs."},
+			Doc: "Secret with the certificate, followed by its CA certificates."},
 		{Name: "key", Kind: kindOf("secret"), Position: true, Doc: "Secret with the private key."},
 	},
 	Example: `cert(secret("shop.crt", external = True), secret("shop.key", external = True))`,
@@ -75,46 +75,48 @@ func readAccessLog(v starlark.Value) (any, error) {
 
 var routeFunc = &Func{
 	Name: "route",
-	Doc: "Leads the requests for a host name to a service, by HTTPS.\n" +
-		"Every node of the cluster takes them, on ports 80 and 443. The longest path that fits a request wins, and " +
-		"an exact host name wins over a wildcard. Let DNS point to one or more nodes.",
+	Doc: "Routes a hostname to a service over HTTPS.\n" +
+		"Every node accepts requests on ports 80 and 443, so point DNS at one or more nodes. The longest matching " +
+		"path wins, and an exact hostname wins over a wildcard.",
 	Returns: "route",
 	Params: []Param{
 		{Name: "host", Kind: textKind, Position: true,
-			Doc: `Host name, such as "shop.example.com"; "*.example.com" takes all names that have one more label.`},
-		{Name: "path", Kind: textKind, Default: `"/"`, Doc: "Takes requests for this path, and for those below it."},
-		{Name: "strip_path", Kind: boolKind, Default: "False", Doc: "Remove `path` from the requests that tasks get."},
+			Doc: `Hostname, such as "shop.example.com". "*.example.com" matches all names with one more label.`},
+		{Name: "path", Kind: textKind, Default: `"/"`, Doc: "Match requests for this path and the paths below it."},
+		{Name: "strip_path", Kind: boolKind, Default: "False",
+			Doc: "Remove `path` from requests before forwarding them to tasks."},
 		{Name: "port", Kind: portOfKind, Default: "None",
-			Doc: "Port of the service, by number or name; None means the only one."},
+			Doc: "Port of the service, by number or name; None means its only port."},
 		{Name: "tls", Kind: tlsKind, Default: `"acme"`,
-			Doc: "Where the certificate comes from. acme: a public CA, by default Let's Encrypt; " +
-				"for a wildcard, the cluster has to be able to change DNS (`orch route settings`). internal: a CA of " +
-				"the cluster, whose root clients have to trust. passthrough: the tasks, which get the TLS " +
-				"connections for the host name as they are. off: none; the route takes http:// requests only. " +
-				"Or cert()."},
+			Doc: "Where the certificate comes from. acme: a public CA, Let's Encrypt by default; for a wildcard, the " +
+				"cluster must be able to change DNS records (`orch route settings`). internal: the cluster's own CA, " +
+				"whose root certificate clients must trust. passthrough: the tasks, which receive the hostname's TLS " +
+				"connections unchanged. off: no certificate; the route serves only http:// requests. For your own " +
+				"certificate, pass cert()."},
 		{Name: "redirect_from", Kind: list(textKind), Default: "[]",
-			Doc: `Other host names, such as "www.shop.example.com", whose requests are redirected to this one.`},
+			Doc: `Other hostnames to redirect to this one, such as "www.shop.example.com".`},
 		{Name: "https_only", Kind: boolKind, Default: "True", Doc: "Redirect http:// requests to https://."},
 		{Name: "hsts", Kind: durationKind, Default: "None",
 			Doc: `How long browsers should use https:// only, such as "8760h" (Strict-Transport-Security).`},
 		{Name: "headers", Kind: headersKind, Default: "{}",
-			Doc: `Header fields to set in responses; "" removes a field.`},
+			Doc: `Headers to set in responses; "" removes a header.`},
 		{Name: "request_headers", Kind: headersKind, Default: "{}",
-			Doc: `Header fields to set in the requests that tasks get; "" removes a field.`},
+			Doc: `Headers to set in the requests that tasks receive; "" removes a header.`},
 		{Name: "allow", Kind: list(clientsKind), Default: "[]",
-			Doc: `Addresses of the clients that may send requests, such as "10.0.0.0/8"; without any, all may.`},
+			Doc: `Client addresses to allow, such as "10.0.0.0/8". An empty list allows all clients.`},
 		{Name: "auth", Kind: kindOf("secret"), Default: "None",
-			Doc: "Secret with the users that may send requests, one `name:hash` a line, as `htpasswd -B` writes them."},
+			Doc: "Secret with the users for basic authentication, one `name:hash` per line, as written by `htpasswd " +
+				"-B`."},
 		{Name: "client_ca", Kind: kindOf("secret"), Default: "None",
-			Doc: "Secret with the certificates of CAs, PEM. Only clients with a certificate of these CAs may send " +
-				"requests. Tasks find it in the field Client-Cert."},
+			Doc: "Secret with CA certificates in PEM format. Only clients with a certificate from one of these CAs " +
+				"may send requests. Tasks receive the certificate in the Client-Cert header."},
 		{Name: "max_body", Kind: sizeKind, Default: "None",
-			Doc: "Largest request body that is accepted; None means no limit."},
+			Doc: "Maximum size of a request body; None means no limit."},
 		{Name: "timeout", Kind: durationKind, Default: "None",
-			Doc: "How long a task may take until it starts its response; None means 15m."},
+			Doc: "How long a task may take to start its response; None means 15m."},
 		{Name: "access_log", Kind: accessLogKind, Default: "False",
-			Doc: "Log the requests; `orch logs --access` prints them. " +
-				`A percentage such as "10%" logs that part of them, evenly spread.`},
+			Doc: "Log requests, which `orch logs --access` prints. A percentage such as \"10%\" logs an evenly " +
+				"spaced sample."},
 	},
 	Elsewhere: map[string]string{
 		"domain":          `give the host name by position: route("shop.example.com")`,

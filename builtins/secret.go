@@ -17,36 +17,36 @@ const (
 
 var secretFunc = &Func{
 	Name: "secret",
-	Doc: "A secret, which tasks get as a file in memory, or in their environment.\n" +
-		"Attributes: .name, .path (of its file, for services that list it in secrets), .value and .url_value.\n" +
-		"env and configs may contain .value, which is filled in when a task gets its node; " +
-		"env = {\"PASSWORD\": password} is short for it. .url_value is the same, percent-encoded for a URL. " +
-		"Newlines at the end of the value are left out.\n" +
-		"The value never appears in a plan, a log or the playbook. But `docker inspect` shows the environment of " +
-		"containers, and programs may log it: prefer the file if the program can read one.",
+	Doc: "A secret, which tasks receive as an in-memory file or in their environment.\n" +
+		"Attributes: .name, .path (the file's path, for services that list it in secrets), .value and .url_value.\n" +
+		"env and configs may contain .value, which is filled in when a task is assigned to a node; env = " +
+		`{"PASSWORD": password} is short for it. .url_value is the same, percent-encoded for a URL. Trailing ` +
+		"newlines are removed from the value.\n" +
+		"The value never appears in a plan, a log or the playbook. However, `docker inspect` shows a container's " +
+		"environment, and programs may log it, so prefer the file if the program can read one.",
 	Returns: "secret",
 	Params: []Param{
 		{Name: "name", Kind: textKind, Position: true,
-			Doc: "Name in the stack; of an external secret, its name in the cluster."},
+			Doc: "Name within the stack. For an external secret, its name in the cluster."},
 		{Name: "generate", Kind: intKind(8, maxGenerated), Default: "None",
-			Doc: "Generate a random value of this many letters and digits, once: changing the number keeps the " +
-				"value, `orch secret rotate` creates a new one."},
+			Doc: "Generate a random value with this many letters and digits. It is generated only once, so changing " +
+				"the number keeps the value. `orch secret rotate` creates a new one."},
 		{Name: "external", Kind: boolKind, Default: "False",
-			Doc: "It was created beforehand with `orch secret create`."},
+			Doc: "Use a secret that was created with `orch secret create`."},
 		{Name: "from_env", Kind: textKind, Default: "None",
-			Doc: "`orch run` takes the value from this environment variable. A new value is rolled out like any " +
+			Doc: "`orch run` reads the value from this environment variable. A new value is rolled out like any " +
 				"other change. If the variable isn't set, the secret keeps its value."},
 		{Name: "from_file", Kind: textKind, Default: "None",
-			Doc: "`orch run` reads the value from this file, whose path starts at the playbook's folder. The " +
-				"file isn't part of the bundle."},
+			Doc: "`orch run` reads the value from this file, relative to the playbook's folder. The file isn't part " +
+				"of the bundle."},
 		{Name: "from_command", Kind: list(textKind), Default: "[]",
-			Doc: "`orch run` runs this program in the playbook's folder and takes its output: " +
-				`["sops", "-d", "--extract", '["db"]', "secrets.yaml"].`},
+			Doc: "`orch run` runs this command in the playbook's folder and uses its output: [\"sops\", \"-d\", " +
+				`"--extract", '["db"]', "secrets.yaml"].`},
 		{Name: "encrypted", Kind: textKind, Default: "None",
-			Doc: "A file of the bundle that age or SOPS has encrypted for `orch secret recipient STACK`. The engines " +
-				"decrypt it, so whoever deploys needs no key."},
+			Doc: "A file in the bundle, encrypted with age or SOPS for the key that `orch secret recipient STACK` " +
+				"prints. The engines decrypt it, so you need no key to deploy."},
 		{Name: "key", Kind: textKind, Default: "None",
-			Doc: `Which value of a file of SOPS (YAML, JSON or dotenv), such as "db.password".`},
+			Doc: `Key of the value in a SOPS file (YAML, JSON or dotenv), such as "db.password".`},
 		{Name: "path", Kind: targetKind, Default: "None", Doc: "Path in the task; None means /run/secrets/NAME."},
 		{Name: "mode", Kind: intKind(0, 0o777), Default: "0o444",
 			Doc: "Permissions of the file. By default every user in the task can read it, but no other user of the " +

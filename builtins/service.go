@@ -11,127 +11,130 @@ import (
 // running are the parameters that services and jobs share.
 var running = []Param{
 	{Name: "runtime", Kind: choice("docker", "process"), Default: "None",
-		Doc: "docker: a container. process: a program on the host itself, which must be installed there. " +
-			"None means docker if an image is given, else process."},
-	{Name: "entrypoint", Kind: argvKind, Default: "None", PerTask: true, Doc: "Replaces the image's entrypoint."},
+		Doc: "docker: run a container. process: run a program directly on the host, where it must be installed. None " +
+			"means docker if an image is given, and otherwise process."},
+	{Name: "entrypoint", Kind: argvKind, Default: "None", PerTask: true, Doc: "Overrides the image's entrypoint."},
 	{Name: "env", Kind: envKind, Default: "{}", PerTask: true, Secrets: true,
-		Doc: "Environment variables. Values may contain url()s, the attributes of task and the .value of secrets; " +
-			"a secret stands for its value. None leaves a variable out."},
+		Doc: "Environment variables. Values may contain url()s, the attributes of task and a secret's .value; a " +
+			"secret on its own is short for its value. A variable whose value is None is omitted."},
 	{Name: "networks", Kind: list(kindOf("network")), Default: "[]",
-		Doc: `Networks to join; without any, the stack's network "default". Processes use their host's network.`},
+		Doc: `Networks to join. The default is the stack's network "default". Processes use their host's network.`},
 	{Name: "mounts", Kind: list(kindOf("mount")), Default: "[]",
 		Doc: "Volumes, host paths and memory to mount: mount(), bind() and tmpfs()."},
-	{Name: "secrets", Kind: list(kindOf("secret")), Default: "[]", Doc: "Secrets that its tasks get as files."},
-	{Name: "configs", Kind: list(kindOf("config")), Default: "[]", Doc: "Configs that its tasks get as files."},
+	{Name: "secrets", Kind: list(kindOf("secret")), Default: "[]", Doc: "Secrets to provide to tasks as files."},
+	{Name: "configs", Kind: list(kindOf("config")), Default: "[]", Doc: "Configs to provide to tasks as files."},
 	{Name: "resources", Kind: kindOf("resources"), Default: "None",
-		Doc: "CPU and memory to reserve, and limits: resources()."},
+		Doc: "CPU and memory reservations and limits: resources()."},
 	{Name: "constraints", Kind: list(constraintKind), Default: "[]",
-		Doc: `Conditions that a node must meet, all of them: "node.labels.disk == ssd"; also !=, >=, in (a, b), or. ` +
-			"Keys: node.id, node.hostname, node.role, node.os, node.arch, node.labels.NAME."},
+		Doc: `Conditions that a node must all meet, such as "node.labels.disk == ssd". Other operators: !=, >=, in ` +
+			"(a, b), or. Keys: node.id, node.hostname, node.role, node.os, node.arch, node.labels.NAME."},
 	{Name: "sidecars", Kind: list(kindOf("sidecar")), Default: "[]",
-		Doc: "Programs that run beside that of each task: sidecar()."},
+		Doc: "Helper programs that run in each task: sidecar()."},
 	{Name: "near", Kind: nearKind, Default: "None",
-		Doc: "Another service of the stack, on whose nodes its tasks run: each beside the task with the same " +
-			"number, which it follows when that moves. A global service has one task on each node that has any " +
-			"of the other."},
+		Doc: "Run tasks on the same nodes as this other service in the stack. Each task runs next to the task with " +
+			"the same number, and follows it when it moves. A global service gets one task on each node that runs " +
+			"the other service."},
 	{Name: "depends_on", Kind: list(dependencyKind), Default: "[]",
-		Doc: "Conditions to wait for before its tasks start: started(x), ready(x), done(job)."},
+		Doc: "Conditions to wait for before starting tasks: started(x), ready(x), done(job)."},
 	{Name: "user", Kind: userKind, Default: "None", Doc: "User, or user:group, by name or number."},
 	{Name: "group_add", Kind: list(scalarKind), Default: "[]",
-		Doc: "Further groups of the user, by name or number."},
+		Doc: "Additional groups for the user, by name or number."},
 	{Name: "workdir", Kind: workdirKind, Default: "None", Doc: "Working directory."},
 	{Name: "hostname", Kind: hostnameKind, Default: "None", PerTask: true,
-		Doc: `Host name inside the container, such as "kafka-" + task.slot.`},
+		Doc: `Hostname inside the container, such as "kafka-" + task.slot.`},
 	{Name: "extra_hosts", Kind: extraHostsKind, Default: "{}",
-		Doc: `Further names for its /etc/hosts: {"old-db": "10.1.2.3"}; "host-gateway" is the node's address.`},
+		Doc: `Additional entries for /etc/hosts, such as {"old-db": "10.1.2.3"}; "host-gateway" is the node's ` +
+			"address."},
 	{Name: "dns", Kind: list(checked(textKind, checkResolver)), Default: "[]",
-		Doc: "IP addresses of the DNS servers for names outside the cluster; without any, those of the node."},
+		Doc: "IP addresses of the DNS servers for names outside the cluster. The default is the node's servers."},
 	{Name: "dns_search", Kind: list(checked(textKind, checkDomain)), Default: "[]",
-		Doc: `Domains in which short names are looked up; without any, those of the node. ["."] means none.`},
+		Doc: `Search domains for short names. The default is the node's search domains; ["."] means none.`},
 	{Name: "labels", Kind: dict(scalarKind), Default: "{}", PerTask: true,
 		Doc: "Labels of the service and its containers."},
 	{Name: "stop_signal", Kind: signalKind, Default: "None",
-		Doc: "Signal that asks a task to stop; None means the STOPSIGNAL of the image, or else SIGTERM."},
+		Doc: "Signal that asks a task to stop; None means the image's STOPSIGNAL, or else SIGTERM."},
 	{Name: "reschedule_after", Kind: durationKind, Default: "None",
-		Doc: "How long a task's node may be down, or unable to observe or start it because Docker is, " +
-			"before the task is replaced on another node; None means 2s. " +
-			"Set more for services that are slow to move, or for hosts that reboot. The old task may still run " +
-			"if its node is only cut off, so a job without retries is never replaced unless this is set."},
+		Doc: "How long a task's node, or Docker on that node, may be down before the task is replaced on another " +
+			"node; None means 2s. Increase it for services that are slow to move, or for hosts that reboot. If the " +
+			"node is only cut off, the old task may still be running, so a job without retries is never replaced " +
+			"unless this is set."},
 	{Name: "at_most_one", Kind: boolKind, Default: "False",
 		Doc: "Never run two tasks at once: updates are stop-first, and a task on a node that is down isn't replaced " +
-			"until the node is back or removed. For a single replica, or a job with retries."},
+			"until the node is back or has been removed. Use it for a single replica, or for a job with retries."},
 	{Name: "stop_grace", Kind: durationKind, Default: `"10s"`, Doc: "Time between stop_signal and SIGKILL."},
 	{Name: "init", Kind: boolKind, Default: "False",
-		Doc: "Run an init process as PID 1, which reaps zombies. Without it, a program that doesn't reap its " +
-			"children keeps those of killed health commands as zombies."},
+		Doc: "Run an init process as PID 1 to reap zombies. Without it, killed health check commands can leave " +
+			"zombies behind if the program doesn't reap its children."},
 	{Name: "cap_add", Kind: list(capabilityKind), Default: "[]", Doc: "Linux capabilities to add."},
 	{Name: "cap_drop", Kind: list(capabilityKind), Default: "[]", Doc: "Linux capabilities to drop."},
 	{Name: "devices", Kind: list(deviceKind), Default: "[]", Doc: `Host devices: "/dev/a[:/dev/b[:rwm]]".`},
 	{Name: "gpus", Kind: gpusKind, Default: "None",
-		Doc: `"all": those of its node, shared with other tasks. A number: so many are reserved on its node.`},
+		Doc: `"all": use all of the node's GPUs, shared with other tasks. A number: reserve that many GPUs on the ` +
+			"node."},
 	{Name: "privileged", Kind: boolKind, Default: "False",
-		Doc: "Give the container all capabilities and devices of the host."},
+		Doc: "Give the container all capabilities and access to all host devices."},
 	{Name: "pid", Kind: choice("host"), Default: "None",
-		Doc: "host: the container sees the processes of its node. None: only its own."},
+		Doc: "host: share the node's PID namespace. None: the container sees only its own processes."},
 	{Name: "ipc", Kind: choice("host"), Default: "None",
-		Doc: "host: it shares the memory segments of its node. None: it has its own."},
+		Doc: "host: share the node's IPC namespace. None: the container has its own."},
 	{Name: "sysctls", Kind: sysctlsKind, Default: "{}", Doc: "Kernel parameters of the container."},
 	{Name: "ulimits", Kind: ulimitsKind, Default: "{}", Doc: `Limits by name: a number or "soft:hard".`},
 	{Name: "security_opt", Kind: list(textKind), Default: "[]", Doc: "Docker's security options."},
 	{Name: "shm_size", Kind: sizeKind, Default: "None", Doc: "Size of /dev/shm."},
 	{Name: "read_only", Kind: boolKind, Default: "False", Doc: "Make the container's root file system read-only."},
 	{Name: "stdin", Kind: boolKind, Default: "False", Doc: "Keep its standard input open, for `orch attach`."},
-	{Name: "tty", Kind: boolKind, Default: "False", Doc: "Give the program a terminal."},
+	{Name: "tty", Kind: boolKind, Default: "False", Doc: "Allocate a terminal for the program."},
 	{Name: "log", Kind: logKind, Default: "None",
 		Doc: `Log driver and its options: {"driver": "json-file", "options": {"max-size": "10m"}}.`},
 	{Name: "pull", Kind: choice("missing", "always", "never"), Default: `"missing"`,
-		Doc: "When to pull the image. A release keeps the image that its tag pointed to when the stack first used " +
-			"it; always resolves the tag again for each release and restart."},
+		Doc: "When to pull the image. By default, a stack keeps the image that the tag pointed to when the stack " +
+			"first used it. always resolves the tag again for each release and restart."},
 }
 
 var serviceFunc = &Func{
 	Name: "service",
-	Doc: "A service: a number of identical tasks that run until the service is removed.\n" +
-		"Its arguments can be read as attributes, such as .env and .ports. Further ones: .host (its address, as the " +
-		`task that reads it needs it), .url(port, scheme = "http"), and .with_(...), which returns a copy with other ` +
-		"arguments.",
+	Doc: "A service: a set of identical tasks that run until the service is removed.\n" +
+		"You can read its arguments as attributes, such as .env and .ports. It also has .host (its address, resolved " +
+		`for the task that reads it), .url(port, scheme = "http"), and .with_(...), which returns a copy with ` +
+		"different arguments.",
 	Returns: "service",
 	Params: append([]Param{
 		{Name: "name", Kind: textKind, Position: true,
-			Doc: "Name in the stack: a-z, 0-9 and -, at most 63 characters."},
+			Doc: "Name within the stack: a-z, 0-9 and -, at most 63 characters."},
 		{Name: "image", Kind: imageKind, Default: "None",
-			Doc: `Container image. Ignored by runtime "process", so that one playbook can serve both.`},
+			Doc: `Container image. Runtime "process" ignores it, so that one playbook works with both runtimes.`},
 		{Name: "mode", Kind: choice("replicated", "global"), Default: `"replicated"`,
 			Doc: "replicated: `replicas` tasks on any nodes. global: one task on every node."},
 		{Name: "replicas", Kind: countKind, Default: "1",
-			Doc: "Number of tasks; with near, the default is that of the other service."},
+			Doc: "Number of tasks. With near, it defaults to the other service's replica count."},
 		{Name: "command", Kind: argvKind, Default: "None", PerTask: true,
-			Doc: "Program and arguments; no shell. In a container, arguments to its entrypoint."},
+			Doc: "Program and arguments; no shell. In a container, the arguments to the entrypoint."},
 		{Name: "ports", Kind: portsKind, Default: "[]", Doc: "Ports that it listens on: port() or ints."},
 		{Name: "aliases", Kind: list(aliasKind), Default: "[]",
-			Doc: "Further names under which tasks on its networks find it."},
+			Doc: "Additional DNS names for the service on its networks."},
 		{Name: "routes", Kind: list(kindOf("route")), Default: "[]",
-			Doc: "Host names whose requests it gets, by HTTPS: route()."},
+			Doc: "Hostnames to route to the service over HTTPS: route()."},
 		{Name: "health", Kind: kindOf("health"), Default: "None",
-			Doc: "Readiness check: only healthy tasks get traffic; rollouts and ready() wait for it. " +
-				"None means the HEALTHCHECK of the image, if it has one; health.none() means no check."},
+			Doc: "Readiness check: only healthy tasks receive traffic, and rollouts and ready() wait for it. None " +
+				"means the image's HEALTHCHECK, if it has one; health.none() disables the check."},
 		{Name: "liveness", Kind: kindOf("health"), Default: "None",
 			Doc: "Liveness check: a task that fails it is replaced."},
-		{Name: "alerts", Kind: list(kindOf("alert")), Default: "[]", Doc: "What to watch while it runs: alert()."},
+		{Name: "alerts", Kind: list(kindOf("alert")), Default: "[]",
+			Doc: "Conditions to monitor while the service runs: alert()."},
 		{Name: "spread", Kind: list(textKind), Default: "[]",
-			Doc: `Node keys to spread tasks over: "node.labels.zone".`},
+			Doc: `Node keys to spread tasks across, such as "node.labels.zone".`},
 		{Name: "max_per_node", Kind: countKind, Default: "0",
 			Doc: "Maximum number of tasks on one node; 0 means no limit."},
 		{Name: "update", Kind: kindOf("rollout"), Default: "None",
 			Doc: "How a new version is rolled out; None means rollout()."},
 		{Name: "rollback", Kind: kindOf("rollout"), Default: "None",
-			Doc: "How a failed update is rolled back; None means in the order and parallelism of update, without " +
-				"monitoring tasks that are known to be good."},
+			Doc: "How a failed update is rolled back. None means with the order and parallelism of update, and " +
+				"without monitoring tasks that are known to be good."},
 		{Name: "restart", Kind: kindOf("restart"), Default: "None",
-			Doc: "Restart policy for tasks that ended; None means restart()."},
+			Doc: "Restart policy for tasks that exit; None means restart()."},
 		{Name: "drain", Kind: durationKind, Default: `"10s"`,
-			Doc: "How long in-flight connections and requests may continue once a task is out of rotation, before " +
-				"the stop signal. If there are none, the signal comes at once."},
+			Doc: "How long to wait for in-flight connections and requests after a task is taken out of rotation, " +
+				"before sending the stop signal. If there are none, the signal is sent immediately."},
 	}, running...),
 	Elsewhere: elsewhere,
 	Example: `web = service(
@@ -146,11 +149,11 @@ var serviceFunc = &Func{
 
 var jobFunc = &Func{
 	Name:    "job",
-	Doc:     "A job: tasks that run to completion once per version, on a schedule, or when a rollout runs it.",
+	Doc:     "A job: tasks that run to completion once per version, on a schedule, or on demand.",
 	Returns: "job",
 	Params: append([]Param{
 		{Name: "name", Kind: textKind, Position: true,
-			Doc: "Name in the stack: a-z, 0-9 and -, at most 63 characters."},
+			Doc: "Name within the stack: a-z, 0-9 and -, at most 63 characters."},
 		{Name: "image", Kind: imageKind, Default: "None", Doc: "Container image."},
 		{Name: "command", Kind: argvKind, Default: "None", PerTask: true,
 			Doc: "Program and arguments; no shell. Required without an image."},
@@ -161,22 +164,22 @@ var jobFunc = &Func{
 			Doc: "Time zone of the schedule, such as Europe/Berlin. A job at a fixed time runs once when the clocks " +
 				"go back, and right after the gap when they go forward."},
 		{Name: "concurrency", Kind: choice(api.ConcurrencyForbid, api.ConcurrencyReplace), Default: `"forbid"`,
-			Doc: "What a run does that is due while another one is in progress. forbid: it is skipped. replace: the " +
-				"other one is cancelled. Runs of a job never overlap, as they share its volumes."},
+			Doc: "What to do when a run is due while another is in progress. forbid: skip the new run. replace: " +
+				"cancel the old one. Runs of a job never overlap, because they share its volumes."},
 		{Name: "starting_deadline", Kind: durationKind, Default: "None",
-			Doc: "How late a scheduled run may start, such as after an outage of the engines; later it is missed. " +
-				"None means any time: one run makes up for all that are late."},
+			Doc: "How late a scheduled run may start, for example after an engine outage, before it counts as " +
+				"missed. None means no limit: a single run makes up for all late ones."},
 		{Name: "completions", Kind: intKind(1, maxCompletions), Default: "1",
 			Doc: "Number of tasks that must succeed."},
 		{Name: "parallelism", Kind: intKind(1, maxCompletions), Default: "1",
 			Doc: "Number of tasks that run at the same time."},
 		{Name: "retries", Kind: countKind, Default: "0",
-			Doc: "Maximum number of retries for a task that failed. With 0, a task on a node that is down isn't " +
-				"replaced either; see reschedule_after."},
+			Doc: "Maximum number of retries for a failed task. With 0, a task on a node that is down isn't replaced " +
+				"either; see reschedule_after."},
 		{Name: "on_demand", Kind: boolKind, Default: "False",
-			Doc: "Run only when an operator runs it (orch job run), or a rollout: by r.run(), or as one of " +
-				"rollout(before = ..., after = ...), whose jobs are always on demand."},
-		{Name: "timeout", Kind: durationKind, Default: `"1h"`, Doc: "How long the whole job may take."},
+			Doc: "Run only when started by an operator (orch job run) or by a rollout, through r.run() or " +
+				"rollout(before = ..., after = ...). Jobs in before and after are always on demand."},
+		{Name: "timeout", Kind: durationKind, Default: `"1h"`, Doc: "Time limit for the whole job."},
 	}, running...),
 	Elsewhere: elsewhere,
 	Example: `migrate = job("migrate", image = "app:2", command = ["migrate", "up"], retries = 2)

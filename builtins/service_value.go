@@ -70,15 +70,15 @@ func (s *Service) Attr(name string) (starlark.Value, error) {
 // hostAttribute documents .host.
 var hostAttribute = &Func{
 	Name: "host", Returns: "str", attribute: true,
-	Doc: "The service's address, as the task that reads it needs it, for env values and configs.",
+	Doc: "The service's address, resolved for the task that reads it. Use it in env values and configs.",
 }
 
 // withDoc documents .with_() of services and jobs; withFunc adds their parameters.
 var withDoc = &Func{
 	Name: "with_",
-	Doc: "Returns a copy of a service or job with other arguments: a method of both.\n" +
-		"An argument replaces the original's as a whole; None restores a default. To add to a dict or a list, start " +
-		"from the original's: | and + return new ones.",
+	Doc: "A method of services and jobs that returns a copy with different arguments.\n" +
+		"Each argument replaces the original value as a whole, and None restores the default. To add to a dict or a " +
+		"list, start from the original value: | and + return new ones.",
 	Returns: "service",
 	Rest:    "the arguments to replace",
 	Example: `debug = web.with_(
@@ -90,12 +90,12 @@ var withDoc = &Func{
 
 var urlFunc = (&Func{
 	Name: "url",
-	Doc: "A service's address, for env values and configs: a method of service() and external().\n" +
-		"It is filled in on the node of the task that reads it, as that task needs it.",
+	Doc: "A method of service() and external() that returns the service's URL, for env values and configs.\n" +
+		"The address is filled in on the node of the task that reads it, so that it is correct for that task.",
 	Returns: "str",
 	Params: []Param{
 		{Name: "port", Kind: portNumberKind, Position: true, Doc: "Port of the service."},
-		{Name: "scheme", Kind: textKind, Default: `"http"`, Doc: `What comes before "://".`},
+		{Name: "scheme", Kind: textKind, Default: `"http"`, Doc: `URL scheme: the part before "://".`},
 	},
 	Example: `env = {"INFLUXDB_URL": influxdb.url(8086)}`,
 }).init()

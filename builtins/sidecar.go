@@ -16,25 +16,28 @@ func shared(names ...string) []Param {
 
 var sidecarFunc = &Func{
 	Name: "sidecar",
-	Doc: "A program that runs beside that of each task, as a part of it: a proxy, or a log shipper.\n" +
-		"Both reach each other at 127.0.0.1, and have the same mounts, secrets and configs at the same paths. " +
-		"They are placed, updated and moved together. A sidecar stops after the task's own program.",
+	Doc: "A helper program that runs in each task, such as a proxy or a log shipper.\n" +
+		"The sidecar and the main program reach each other at 127.0.0.1, and have the same mounts, secrets and " +
+		"configs at the same paths. They are placed, updated and moved together. A sidecar stops after the main " +
+		"program.",
 	Returns: "sidecar",
 	Params: slices.Concat([]Param{
-		{Name: "name", Kind: textKind, Position: true, Doc: "Name in the task: a-z, 0-9 and -, at most 63 characters."},
+		{Name: "name", Kind: textKind, Position: true,
+			Doc: "Name within the task: a-z, 0-9 and -, at most 63 characters."},
 		{Name: "image", Kind: imageKind, Default: "None", Doc: `Container image. Ignored by runtime "process".`},
 		{Name: "command", Kind: argvKind, Default: "None", PerTask: true,
-			Doc: "Program and arguments; no shell. In a container, arguments to its entrypoint."},
+			Doc: "Program and arguments; no shell. In a container, the arguments to the entrypoint."},
 		{Name: "start", Kind: choice("before", "after"), Default: `"before"`,
-			Doc: "before: the task's own program starts once the sidecar runs and is healthy. " +
-				"after: the sidecar starts once that program runs."},
+			Doc: "before: the main program starts once the sidecar is running and healthy. after: the sidecar starts " +
+				"once the main program is running."},
 		{Name: "restart", Kind: choice("alone", "task"), Default: `"alone"`,
-			Doc: "What happens when the sidecar ends while the task runs. alone: it is restarted, with growing " +
-				"delays. task: the task has failed, and is replaced by its service's restart policy."},
+			Doc: "What happens when the sidecar exits while the task is running. alone: only the sidecar is " +
+				"restarted, with increasing delays. task: the task fails, and is replaced according to the service's " +
+				"restart policy."},
 		{Name: "health", Kind: kindOf("health"), Default: "None",
-			Doc: "Health check: the task gets traffic only while the sidecar is healthy. One that fails it " +
-				"`retries` times in a row is restarted. None means the HEALTHCHECK of the image, if it has one; " +
-				"that restarts nothing."},
+			Doc: "Health check: the task receives traffic only while the sidecar is healthy. A sidecar that fails " +
+				"the check `retries` times in a row is restarted. None means the image's HEALTHCHECK, if it has one, " +
+				"which never causes a restart."},
 	}, shared("entrypoint", "env", "user", "workdir", "resources", "stop_signal", "stop_grace")),
 	Elsewhere: map[string]string{
 		"ports":    "give the ports to the service: its tasks share their network with their sidecars",

@@ -28,22 +28,22 @@ func servicesKind(kind string) Kind {
 var stackFunc = &Func{
 	Name: "stack",
 	Doc: "Declares the stack: everything that the playbook deploys. A playbook calls it exactly once.\n" +
-		"Networks, volumes, secrets and configs come along with the services that use them.",
+		"Networks, volumes, secrets and configs are included automatically with the services that use them.",
 	Returns: "stack",
 	Params: []Param{
 		{Name: "name", Kind: textKind, Position: true,
-			Doc: "Name in the cluster: a-z, 0-9 and -, at most 63 characters."},
+			Doc: "Name within the cluster: a-z, 0-9 and -, at most 63 characters."},
 		{Name: "services", Kind: servicesKind("service"), Default: "[]", Doc: "Its services, from service()."},
 		{Name: "jobs", Kind: servicesKind("job"), Default: "[]", Doc: "Its jobs, from job()."},
 		{Name: "on_failure", Kind: choice("rollback", "pause", "continue"), Default: `"rollback"`,
-			Doc: "What happens to the release when the rollout of one service fails. " +
-				"rollback: everything that the release changed is rolled back, in reverse order. " +
-				"pause: no further service starts its rollout until an operator steps in. " +
-				"continue: the other services are rolled out all the same."},
+			Doc: "What happens to the release when one service's rollout fails. rollback: everything that the " +
+				"release changed is rolled back, in reverse order. pause: no further service starts its rollout " +
+				"until an operator steps in. continue: the other services are rolled out anyway."},
 		{Name: "max_parallel", Kind: countKind, Default: "0",
 			Doc: "Maximum number of services that are rolled out at the same time; 0 means no limit."},
 		{Name: "labels", Kind: dict(scalarKind), Default: "{}", Doc: "Labels of the stack."},
-		{Name: "notify", Kind: list(kindOf("notify")), Default: "[]", Doc: "Who gets its events: notify()."},
+		{Name: "notify", Kind: list(kindOf("notify")), Default: "[]",
+			Doc: "Where to send the stack's events: notify()."},
 	},
 	Elsewhere: map[string]string{
 		"networks": "networks come along with the services on them",

@@ -16,7 +16,7 @@ import (
 
 var structFunc = &Func{
 	Name:    "struct",
-	Doc:     "An immutable value with the keywords as attributes.",
+	Doc:     "An immutable value whose attributes are the keyword arguments.",
 	Returns: "struct",
 	Rest:    "the attributes",
 	Example: `struct(host = "db", port = 5432)`,
@@ -27,7 +27,7 @@ var structFunc = &Func{
 
 var warnFunc = &Func{
 	Name:    "warn",
-	Doc:     "Prints a warning with the position of the call; the run continues.",
+	Doc:     "Prints a warning with the location of the call, and continues.",
 	Returns: "None",
 	Params: []Param{
 		{Name: "message", Kind: scalarKind, Position: true, Doc: "Text of the warning."},
@@ -47,8 +47,8 @@ func (e ErrFail) Error() string { return e.Message }
 
 var failFunc = &Func{
 	Name: "fail",
-	Doc: "Ends the run with an error.\n" +
-		"Several arguments are joined by spaces.",
+	Doc: "Stops the evaluation with an error.\n" +
+		"Multiple arguments are joined with spaces.",
 	Returns: "nothing",
 	Params: []Param{
 		{Name: "message", Kind: scalarKind, Position: true, Doc: "Text of the error."},

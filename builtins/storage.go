@@ -11,26 +11,26 @@ import (
 var volumeFunc = &Func{
 	Name: "volume",
 	Doc: "Storage that outlives tasks.\n" +
-		"A local volume keeps its slot on the node where the volume is, and services that mount it run on one node.",
+		"A local volume pins its slot to the node that holds it, and services that mount it run on the same node.",
 	Returns: "volume",
 	Params: []Param{
 		{Name: "name", Kind: textKind, Position: true, PerTask: true,
-			Doc: "Name in the stack. With task.slot in it, each slot has a volume of its own."},
-		{Name: "driver", Kind: textKind, Default: `"local"`, Doc: "Volume driver of the runtime."},
-		{Name: "options", Kind: dict(scalarKind), Default: "{}", Doc: "Options of the driver."},
+			Doc: "Name within the stack. Include task.slot to give each slot its own volume."},
+		{Name: "driver", Kind: textKind, Default: `"local"`, Doc: "Volume driver to use."},
+		{Name: "options", Kind: dict(scalarKind), Default: "{}", Doc: "Driver options."},
 		{Name: "external", Kind: boolKind, Default: "False",
-			Doc: "It exists already; orch neither creates nor removes it."},
+			Doc: "Use an existing volume, which orch never creates or removes."},
 		{Name: "on_remove", Kind: choice("keep", "delete"), Default: `"keep"`,
 			Doc: "What happens to its data when the stack is removed."},
 		{Name: "shared", Kind: boolKind, Default: "False",
-			Doc: "Several tasks may write to it at the same time, so an update may start a new task before the old " +
-				"one has stopped."},
+			Doc: "Allow several tasks to write to it at the same time, so an update may start a new task before the " +
+				"old one has stopped."},
 		{Name: "owner", Kind: ownerKind, Default: "None",
-			Doc: `User and group that own its folder, by number: "70:70". ` +
-				"None: the owner of that path in the image, else root."},
+			Doc: `Numeric user and group that own the volume's folder, such as "70:70". None means the owner of that ` +
+				"path in the image, or else root."},
 		{Name: "pin", Kind: boolKind, Default: "True",
-			Doc: "False: it has the same content on every node, so its tasks may run anywhere. " +
-				"Not needed for NFS or CIFS options and well-known network drivers."},
+			Doc: "Set to False if the volume has the same content on every node, so its tasks may run anywhere. Not " +
+				"needed with NFS or CIFS options or well-known network drivers."},
 	},
 	Example: `data = volume("influx-data")`,
 	build: func(c *call) (starlark.Value, error) {
@@ -66,9 +66,9 @@ var mountFunc = &Func{
 	Returns: "mount",
 	Params: []Param{
 		{Name: "volume", Kind: mountedKind, Position: true, PerTask: true,
-			Doc: "The volume; a name stands for volume(name)."},
+			Doc: "The volume. A name is short for volume(name)."},
 		{Name: "target", Kind: targetKind, Position: true, Doc: "Absolute path in the task."},
-		{Name: "read_only", Kind: boolKind, Default: "False", Doc: "The task can't write to it."},
+		{Name: "read_only", Kind: boolKind, Default: "False", Doc: "Mount it read-only."},
 	},
 	Example: `mount(data, "/var/lib/influxdb")`,
 	build: func(c *call) (starlark.Value, error) {
@@ -101,19 +101,19 @@ var mountFunc = &Func{
 
 var bindFunc = &Func{
 	Name: "bind",
-	Doc: "Mounts a path of the host into a task.\n" +
-		"A path that the task may write to keeps its slot on the node, as a volume does.",
+	Doc: "Mounts a host path into a task.\n" +
+		"A writable path pins its slot to the node, as a volume does.",
 	Returns: "mount",
 	Params: []Param{
 		{Name: "host_path", Kind: textKind, Position: true, PerTask: true, Doc: "Absolute path on the node."},
 		{Name: "target", Kind: targetKind, Position: true, Doc: "Absolute path in the task."},
-		{Name: "read_only", Kind: boolKind, Default: "False", Doc: "The task can't write to it."},
+		{Name: "read_only", Kind: boolKind, Default: "False", Doc: "Mount it read-only."},
 		{Name: "shared", Kind: boolKind, Default: "False",
-			Doc: "Several tasks may write to it at the same time, as with volume(shared = True). " +
-				"Not needed for sockets."},
+			Doc: "Allow several tasks to write to it at the same time, as with volume(shared = True). Not needed for " +
+				"sockets."},
 		{Name: "pin", Kind: boolKind, Default: "True",
-			Doc: "False: the path has the same content on every node, as with NFS, so its tasks may run anywhere. " +
-				"Not needed for sockets."},
+			Doc: "Set to False if the path has the same content on every node, as with NFS, so its tasks may run " +
+				"anywhere. Not needed for sockets."},
 	},
 	Example: `bind("/var/run/docker.sock", "/var/run/docker.sock", read_only = True)`,
 	build: func(c *call) (starlark.Value, error) {
@@ -131,7 +131,7 @@ var bindFunc = &Func{
 
 var tmpfsFunc = &Func{
 	Name:    "tmpfs",
-	Doc:     "Mounts memory into a task; it is empty at each start.",
+	Doc:     "Mounts an in-memory file system into a task. It is empty at each start.",
 	Returns: "mount",
 	Params: []Param{
 		{Name: "target", Kind: targetKind, Position: true, Doc: "Absolute path in the task."},

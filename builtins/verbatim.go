@@ -11,12 +11,13 @@ import (
 
 var verbatimFunc = &Func{
 	Name: "verbatim", Returns: "str",
-	Doc: "Declares that the templates in a text are meant for the program in the task.\n" +
-		"orch never fills in {{ }}, so it warns of templates that look like Docker Swarm's, such as " +
-		"{{.Service.Name}}. This returns the text unchanged, and turns that warning off for these templates " +
-		"wherever the playbook uses them afterwards. For values that differ from task to task, see `orch doc task`.",
+	Doc: "Marks the templates in a string as meant for the program in the task.\n" +
+		"orch never fills in {{ }}, so it warns about templates that look like Docker Swarm's, such as " +
+		"{{.Service.Name}}. This function returns the string unchanged, and silences the warning wherever the " +
+		"playbook uses these templates afterwards. For per-task values, see `orch doc task`.",
 	Params: []Param{
-		{Name: "text", Kind: textKind, Position: true, PerTask: true, Secrets: true, Doc: "Text with templates."},
+		{Name: "text", Kind: textKind, Position: true, PerTask: true, Secrets: true,
+			Doc: "String that contains templates."},
 	},
 	Example: `env = {"RULE": verbatim("Host({{ .Service.Name }}.example.com)")}`,
 	build: func(c *call) (starlark.Value, error) {

@@ -1,6 +1,6 @@
-"""TICK: Telegraf collects, InfluxDB stores, a dashboard shows.
+"""TICK: Telegraf collects metrics, InfluxDB stores them, and a dashboard shows them.
 
-Each service waits until those that it needs are ready. The dashboard is Chronograf,
+Each service waits until its dependencies are ready. The dashboard is Chronograf,
 or any image that serves HTTP on port 8888 and reads INFLUXDB_URL. With
 `--set runtime=process` the same services run as plain processes, without Docker
 and without root: influxd, telegraf and dashboard are then programs on PATH.
@@ -16,10 +16,10 @@ influxdb_port = param("influxdb_port", default = 0, doc = "published port of Inf
 net = network("metrics")
 data = volume("influx-data")
 
-# How each service runs, by runtime. Processes share the ports of their host, so they
-# listen on loopback, on other ports than the published ones. They also have no file
-# system of their own: variables of their environment have the paths of mounts and
-# configs.
+# Settings that depend on the runtime. Processes share their host's ports, so they
+# listen on loopback, on ports that differ from the published ones. They also have no
+# file system of their own, so they read the paths of mounts and configs from
+# environment variables.
 how = {
     "docker": struct(
         influxdb_port = 8086,
@@ -57,7 +57,7 @@ influxdb = service(
     ports = [port(how.influxdb_port, publish = influxdb_port or None)],
     mounts = [mount(data, "/var/lib/influxdb")],
     health = health.http("/ping", port = how.influxdb_port, status = 204, interval = "1s", start_period = "30s"),
-    # Two tasks must not open the same files, neither in an update nor in a rollback.
+    # Two tasks must not open the same files, during either an update or a rollback.
     update = rollout(order = "stop-first"),
     rollback = rollout(order = "stop-first"),
     **how.influxdb

@@ -1,4 +1,4 @@
-"""A service that watches itself, and reports to a chat.
+"""A service that monitors itself and sends alerts to a chat.
 
 Replace the image and the URL of the probe with your own, and set CHAT_URL to the chat's webhook when you deploy it.
 """
@@ -8,7 +8,7 @@ def unwell(r):
     if r.ready * 2 < r.replicas:
         return "only %d of %d tasks serve" % (r.ready, r.replicas)
     errors = r.check(probe.traffic("error_rate", below = 0.05))
-    if not errors.ok and r.check(probe.http("https://payments.example.com/")).ok:  # else it isn't our fault
+    if not errors.ok and r.check(probe.http("https://payments.example.com/")).ok:  # otherwise it isn't our fault
         return errors.reason
     return None
 
