@@ -135,14 +135,14 @@ func TestHover(t *testing.T) {
 		`service("a", health = hea|lth.http("/"))`:     "health.tcp(",
 		"load(\"./lib.star\", \"web\")\nx = w|eb(1)":   "- `replicas` (default 1): how many there are, at least 1",
 		"db = service(\"db\")\nx = d|b":                "db = service(\"db\")\n```\nservice",
-		"def f(r):\n    r.repl|ace([])":                "Replaces the tasks of slots",
+		"def f(r):\n    r.repl|ace([])":                "Replaces the tasks in the given slots",
 		"x = le|n([])":                                 "A builtin of Starlark itself",
 		"x = task.sl|ot":                               "The slot's number",
 		`x = "serv|ice"`:                               "",
 		"x = 1 # serv|ice":                             "",
-		"db = service(\"db\")\nx = db.wi|th_(image=1)": "None restores a default",
+		"db = service(\"db\")\nx = db.wi|th_(image=1)": "None restores the default",
 		"db = service(\"db\")\nx = db.en|v":            "env -> dict",
-		"x = task.node_lab|el(\"zone\")":               "Value of a label of the node",
+		"x = task.node_lab|el(\"zone\")":               "Value of a label on the node",
 		"p = port(80)\nx = p.publ|ish":                 "Port to open on every node",
 	} {
 		d, at := marked(t, "x.star", text)

@@ -2,15 +2,15 @@
 
     orch run -d playbooks/examples/blue_green.star                       # then open http://127.0.0.1:8082
     orch run -d playbooks/examples/blue_green.star --set version=1.31    # waits for a promotion
-    orch rollout promote blue-green/web    # in another terminal; abort instead keeps the old version
+    orch rollout promote blue-green/web    # in another terminal; use abort to keep the old version
 """
 
 version = param("version", default = "1.30", doc = "version of nginx")
 
-# A strategy is a function that carries out the rollout: `orch doc r` explains r and its functions.
+# A strategy is a function that performs the rollout: `orch doc r` explains r and its functions.
 def blue_green(r, keep_blue = "5m"):
     """Blue is the old version, green the new one."""
-    r.traffic(new = 0)  # green gets no requests until it is promoted
+    r.traffic(new = 0)  # green receives no requests until it is promoted
     green = r.surge("green", "100%")
     if not green.ok or not r.wait_healthy("green").ok:
         return r.fail("rollback", "green is not healthy")
@@ -18,7 +18,7 @@ def blue_green(r, keep_blue = "5m"):
         return r.fail("rollback", "nobody promoted green within an hour")
     r.traffic(new = 100)
 
-    # Blue still runs: until it stops, a rollback only has to switch the traffic.
+    # Blue keeps running: until it stops, a rollback only has to switch the traffic.
     r.pause(keep_blue)
     return r.succeed() if r.adopt("green").ok else r.fail("rollback", "green can't replace blue")
 

@@ -4,18 +4,18 @@
     orch run -d playbooks/examples/canary.star --set version=1.31    # tries 1.31 with one task first
     orch rollout watch canary/web
 
-The cluster counts the requests to published ports itself; no monitoring is needed. It needs
-requests, though: a canary that nobody uses counts as bad, and is rolled back.
+The cluster counts the requests to published ports itself, so you need no monitoring system.
+You do need traffic: a canary that receives too few requests fails, and is rolled back.
 """
 
 load("@orch//rollout.star", "canary")
 
 version = param("version", default = "1.30", doc = "version of nginx")
 
-# A strategy is a function that carries out the rollout: `orch doc r` explains how to write one.
-# This one leaves the work to canary of the library: `orch doc canary`.
+# A strategy is a function that performs the rollout: `orch doc r` explains how to write one.
+# This one delegates to the library's canary strategy: `orch doc canary`.
 def judged_by_traffic(r, max_errors):
-    """One new task in five. The others follow if enough of its requests succeed."""
+    """Updates one task in five, then the others if enough of its requests succeed."""
     return canary(
         r,
         count = "20%",

@@ -4,10 +4,10 @@
     orch run -d playbooks/examples/database.star --set image=registry.example.com/shop:2
 """
 
-# `orch run ... --set image=NAME` replaces the default.
+# `orch run ... --set image=NAME` overrides the default.
 image = param("image", default = "nginx:1.30", doc = "image of your web service")
 
-# orch generates the password once. Tasks read it from a file, whose path is password.path.
+# orch generates the password once. Tasks read it from the file at password.path.
 password = secret("db-password", generate = 32)
 
 db = service(
@@ -19,7 +19,7 @@ db = service(
     health = health.tcp(5432),
 )
 
-# A job runs to completion, once for each version: here, again whenever schema.sql changes.
+# A job runs to completion, once for each version. This one runs again whenever schema.sql changes.
 migrate = job(
     "migrate",
     image = "postgres:17",

@@ -4,7 +4,7 @@
     orch run -d playbooks/examples/environments.star --set environment=production
     orch params playbooks/examples/environments.star    # all parameters
 
-Both can run in the same cluster, as each is a stack of its own.
+Both can run in the same cluster, because each is a separate stack.
 """
 
 environment = param(

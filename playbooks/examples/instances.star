@@ -5,7 +5,7 @@
     orch stack rm shop-acme    # removes one instance; the others stay
 
 Services, networks, volumes, secrets and configs belong to their stack, so their names may be the same in all
-instances. Published ports belong to the cluster: a port that another stack has is refused, by `orch plan` already.
+instances. Published ports must be unique in the cluster: `orch plan` rejects a port that another stack uses.
 """
 
 customer = param("customer", default = "acme", pattern = "[a-z][a-z0-9]*", doc = "whose shop it is")

@@ -14,15 +14,15 @@ import (
 var forAllMethod = &method{
 	name: "t.for_all", returns: "None",
 	params: []param{
-		{name: "fn", doc: "Function that checks one case. It gets the values by their names.", position: true},
-		{name: "runs", text: "100", doc: "Number of cases; equal ones run once."},
+		{name: "fn", doc: "Function that checks one case. It receives the values by keyword.", position: true},
+		{name: "runs", text: "100", doc: "Number of cases; duplicates run only once."},
 		{name: "seed", text: "None",
-			doc: "Number that determines the cases. None: that of `orch test --seed`, or else 1."},
+			doc: "Seed for generating the cases. None means the value of `orch test --seed`, or else 1."},
 	},
 	rest: "the arguments of fn: t.ints(1, 9), t.strings(...), t.lists(...), or a list to choose from",
 	doc: `Calls a function with many generated values, and fails if one call fails.
-The values of the failing case are then simplified as far as it still fails: numbers get
-nearer to 0, lists and strings shorter, choices earlier. The error has the values and the seed.
+The failing case is then simplified for as long as it keeps failing: numbers move toward 0,
+lists and strings get shorter, and earlier choices are tried. The error shows the values and the seed.
 The same seed gives the same cases on any machine.`,
 	example: `def check(n, zone):
     s = t.simulate("web.star", params = {"replicas": n, "zone": zone}, nodes = [{"zone": zone}])

@@ -40,7 +40,7 @@ func generatorOf(v starlark.Value) *generator {
 }
 
 var intsMethod = &method{
-	name: "t.ints", returns: "generator", doc: "Ints for t.for_all. The simplest one is that nearest to 0.",
+	name: "t.ints", returns: "generator", doc: "Generates ints for t.for_all. The simplest is the closest to 0.",
 	params: []param{
 		{name: "min", doc: "Smallest number.", position: true},
 		{name: "max", doc: "Largest number.", position: true},
@@ -82,7 +82,7 @@ func intBetween(d *draws, low, high int64) int64 {
 }
 
 var listsMethod = &method{
-	name: "t.lists", returns: "generator", doc: "Lists for t.for_all. The simplest one is the shortest.",
+	name: "t.lists", returns: "generator", doc: "Generates lists for t.for_all. The simplest is the shortest.",
 	params: []param{
 		{name: "of", doc: "Values of the elements: a generator, or a list to choose from.", position: true},
 		{name: "min", text: "0", doc: "Smallest number of elements."},

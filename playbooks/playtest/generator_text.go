@@ -12,11 +12,11 @@ import (
 
 var stringsMethod = &method{
 	name: "t.strings", returns: "generator",
-	doc: "Strings for t.for_all, by a pattern or by their length. The simplest one is the shortest.",
+	doc: "Generates strings for t.for_all, from a pattern or a length. The simplest is the shortest.",
 	params: []param{
 		{name: "pattern", text: "None", position: true,
 			doc: "Regular expression (RE2) that the whole string matches; * and + repeat at most 8 times.\n" +
-				"None: any characters, also quotes and those beyond ASCII."},
+				"None means any characters, including quotes and non-ASCII characters."},
 		{name: "min", text: "0", doc: "Smallest number of characters, without pattern."},
 		{name: "max", text: "20", doc: "Largest number of characters, without pattern."},
 	},

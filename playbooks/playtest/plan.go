@@ -15,11 +15,11 @@ var planMethod = &method{
 	name: "t.plan", returns: "plan",
 	params: []param{
 		{name: "path", doc: "Path of the playbook, as for load().", position: true},
-		{name: "params", text: "{}", doc: "Its params, by name.", position: true},
+		{name: "params", text: "{}", doc: "Its parameters, by name.", position: true},
 	},
 	doc: `Evaluates a playbook, without a cluster.
 The plan has the fields of the stack, .service(NAME) and .services with the fields of service(),
-.changes (those of a first run) and .warnings.`,
+.changes (as for a first release) and .warnings.`,
 	example: `t.eq(t.plan("web.star", params = {"port": 9000}).service("web").replicas, 3)`,
 	do:      (*tester).plan,
 }

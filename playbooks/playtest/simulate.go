@@ -18,43 +18,43 @@ var simulateMethod = &method{
 	name: "t.simulate", returns: "simulation",
 	params: []param{
 		{name: "path", doc: "Path of the playbook, as for load().", position: true},
-		{name: "params", text: "{}", doc: "Its params in the release, by name.", position: true},
+		{name: "params", text: "{}", doc: "Its parameters in the new release, by name.", position: true},
 		{name: "before", text: "None",
-			doc: `Its params in the older release: the two releases differ only in what these change, if anything.
-None: the same services and jobs, each with an older version.`},
+			doc: `Its parameters in the older release. The two releases differ only in what these change.
+None means the same services and jobs, each with an older version.`},
 		{name: "nodes", text: "3",
 			doc: `Number of nodes, which are n1, n2, ...; or a list of their labels, [{"zone": "a"}, {"zone": "b"}],
 or a dict of labels by name, {"big": {"disk": "ssd"}}.`},
 		{name: "others", text: "{}",
-			doc: `Playbooks of other stacks that run there, with their params: {"infra.star": {"size": 3}}.
-Without them, whatever external() and network(external = True) refer to is there and works.`},
+			doc: `Playbooks of other stacks that run in the cluster, with their parameters: {"infra.star": {"size": 3}}.
+Without them, whatever external() and network(external = True) refer to exists and works.`},
 		{name: "start", text: "{}",
 			doc: `How long tasks take from their start until they are ready, by service: {"web": "30s"},
-or named as in unhealthy. By default, no time.`},
+or named as in unhealthy. By default, they are ready immediately.`},
 		{name: "unhealthy", text: "[]",
-			doc: `Tasks that are never ready: of a service at a version, "web@new", or of a slot, "web.2@new".
+			doc: `Tasks that never become ready, by service and version, "web@new", or by slot, "web.2@new".
 A dict gives the time after which they stop being ready: {"web@new": "20s"}.
 Like crash, it applies only to tasks created since the release started.
 " on LABEL=VALUE" after any such name restricts it to nodes with that label: "web@new on zone=b".`},
 		{name: "crash", text: "[]",
 			doc: `Tasks that exit with code 1 before they are ready, named as in unhealthy;
-a dict gives the time that they are ready before.
+a dict gives how long they stay ready before they crash.
 "node:n2" is a node that goes down once the first new task is ready, or, in a dict,
 after a time from the start of the release.`},
 		{name: "probes", text: "{}",
-			doc: `Results of the probes of a service's rollout, in turn; the last one repeats: {"web": [True, False]}.
-Those of an alert are under "SERVICE:ALERT". By default, all are good.`},
+			doc: `Results of the probes in a service's rollout, in order; the last one repeats: {"web": [True, False]}.
+For an alert's probes, use the key "SERVICE:ALERT". By default, all probes pass.`},
 		{name: "watch", text: "None",
 			doc: `Check the alerts during the release, and for this long after it: "10m". None: they aren't checked.`},
 		{name: "requests", text: "{}",
 			doc: `Requests per second that arrive at a service's published ports: {"web": 200}.
 They are spread over its tasks as the ingress would, by the weights of r.traffic() if there are any.
-probe.traffic and probe.compare then judge the requests that were counted, not probes.`},
+probe.traffic and probe.compare then evaluate these requests, and ignore the probes argument.`},
 		{name: "latency", text: "{}",
-			doc: `How long tasks take to answer a request, by service, or named as in unhealthy: {"web@new": "80ms"}.
+			doc: `Response time of tasks, by service, or named as in unhealthy: {"web@new": "80ms"}.
 By default, 10ms.`},
 		{name: "errors", text: "{}",
-			doc: `Fraction of the requests that tasks answer with an error, named likewise: {"web@new": 0.05}.`},
+			doc: `Fraction of requests that fail, with the same keys as latency: {"web@new": 0.05}.`},
 		{name: "signals", text: "None",
 			doc: `Signals that an operator sends, a minute after a rollout starts to wait for one: ["promote"].
 None: any signal; []: no signal.`},
@@ -62,7 +62,7 @@ None: any signal; []: no signal.`},
 			doc: `When the release starts, in UTC: "Fri 16:30". None: on a Tuesday shortly after noon.`},
 		{name: "move", text: "{}",
 			doc: `Volumes or folders that an operator moves after the release, one after the other: {"data": "n2"}.
-None in place of the node lets orch choose it. "data on n1" names one of several copies.`},
+Use None as the node to let orch choose. "data on n1" names one of several copies.`},
 		{name: "drain", text: "[]",
 			doc: `Nodes that an operator drains after that, as with "orch node drain --volumes": ["n1"].`},
 		{name: "max_stop", text: "None",
@@ -70,7 +70,7 @@ None in place of the node lets orch choose it. "data on n1" names one of several
 		{name: "sizes", text: "{}",
 			doc: `Sizes of volumes and folders: {"data": "20Gi"}. By default, 100Mi. A move copies 100Mi per second.`},
 		{name: "writes", text: "{}",
-			doc: `How much of a volume its tasks change per second: {"data": "5Mi"}. By default, next to nothing.`},
+			doc: `How much of a volume its tasks change per second: {"data": "5Mi"}. By default, almost nothing.`},
 		{name: "kill_leader_at", text: "None",
 			doc: `Number of an op of a rollout, from 0 as in ops(): the leader dies after its start,
 and a new one takes over after three seconds.
@@ -78,7 +78,7 @@ Or a step of each move: check, prepare, copy, stop, last_pass, start or monitor.
 "every": repeats the simulation for each op of each rollout and each step of each move,
 with the leader killed there; the result must always be the same.`},
 	},
-	doc: `Plays a release through on a simulated cluster that runs an older release.
+	doc: `Simulates a release on a cluster that runs an older release.
 It uses the engine's own code with a simulated clock: a rollout of minutes takes milliseconds.
 The simulation ends with the release, or when only an operator could continue it; moves and drains follow.
 The result has
