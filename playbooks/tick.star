@@ -1,4 +1,4 @@
-"""TICK: Telegraf collects metrics, InfluxDB stores them, and a dashboard shows them.
+"""TICK: Telegraf collects metrics for InfluxDB and a dashboard.
 
 Each service waits until its dependencies are ready. The dashboard is Chronograf,
 or any image that serves HTTP on port 8888 and reads INFLUXDB_URL. With
