@@ -35,5 +35,5 @@ func TestReadmeRoutes(t *testing.T) {
 		out, _ := r.Command("route", "inspect", "shop.example.com").Output() // it may be too early
 		return regexp.MustCompile(`"retry_at"`).Match(out)
 	})
-	r.Walk(t, routeSights, r.types, "# Routes")
+	r.Walk(t, routeSights, r.types, "# Routes and HTTPS")
 }
