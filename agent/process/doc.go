@@ -25,4 +25,6 @@
 // path of every file is also in ORCH_SECRET_<NAME> or ORCH_CONFIG_<NAME>, that of
 // every volume in ORCH_MOUNT_<NAME> (NAME in upper case, with "_" for all characters
 // but letters and digits).
+//
+// A task of another user gets a namespace, too, if that user may not enter Dir: see passage.
 package process

@@ -50,7 +50,7 @@ func (r *Runtime) Exec(ctx context.Context, id string, c *task.Command) (int, er
 	var cmd *exec.Cmd
 	code, mark := -1, proctree.NewMark()
 	place := func() error {
-		if len(l.Mounts) == 0 {
+		if !l.hasNamespace() {
 			return nil
 		}
 		return enterOf(st.Child)

@@ -22,12 +22,16 @@ type launch struct {
 	Groups          []uint32
 	SwitchUser      bool // UID and GID differ from the agent's
 	Mounts          []bind
+	Passage         *passage // nil: the user reaches the task's folders without one
 	Links           []string // symlinks that were created in the working folder
 	Cgroup          limits
 	StopSignal      int
 	Grace           time.Duration
 	Stdin           bool // standard input is a named pipe instead of /dev/null
 }
+
+// hasNamespace reports whether the task runs in a mount namespace of its own.
+func (l *launch) hasNamespace() bool { return len(l.Mounts) > 0 || l.Passage != nil }
 
 // addSecretEnv adds the variables that contain secrets to l.Env. l must not be saved after that.
 func (l *launch) addSecretEnv() error {

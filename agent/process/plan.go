@@ -82,8 +82,10 @@ func (r *Runtime) plan(t *task.Task, dir string) (*launch, error) {
 	if err != nil {
 		return nil, err
 	}
+	var own []string // the task's folders in r.cfg.Dir
 	if l.Dir == "" {
 		l.Dir = filepath.Join(dir, "work")
+		own = append(own, l.Dir)
 		if err := os.MkdirAll(l.Dir, 0o700); err != nil {
 			return nil, err
 		}
@@ -97,6 +99,12 @@ func (r *Runtime) plan(t *task.Task, dir string) (*launch, error) {
 	if err := r.mount(t, l, env); err != nil {
 		return nil, err
 	}
+	for i, m := range l.Mounts { // these are those of the spec so far, in its order
+		if s.Mounts[i].Type == api.MountVolume && !m.ReadOnly {
+			own = append(own, m.Source)
+		}
+	}
+	l.Passage = l.findPassage(r.cfg.Dir, own)
 	files, err := r.writeFiles(t, l)
 	if err != nil {
 		return nil, err

@@ -54,10 +54,13 @@ func inTask(l *launch, cgroup bool, place func() error, fn func(*syscall.SysProc
 // spawn starts the task's command with the given standard streams.
 func spawn(l *launch, cgroup bool, staging string, files []uintptr) (pid int, err error) {
 	place := func() error {
-		if len(l.Mounts) == 0 {
+		if !l.hasNamespace() {
 			return nil
 		}
-		return enter(l.Mounts, staging)
+		if err := enter(l.Mounts, staging); err != nil || l.Passage == nil {
+			return err
+		}
+		return l.Passage.open()
 	}
 	err = inTask(l, cgroup, place, func(attr *syscall.SysProcAttr) error {
 		path, err := l.find(l.Argv[0])
