@@ -5,8 +5,10 @@ import (
 	"crypto/sha256"
 	"debug/elf"
 	"encoding/hex"
+	"errors"
 	"fmt"
 
+	"orch/cmd/internal/version"
 	"orch/internal/sizelimit"
 )
 
@@ -18,6 +20,8 @@ const (
 
 // maxBinary is the maximum size in bytes of a binary to upload: several times that of orch with debug information.
 const maxBinary = 512 << 20
+
+var errDynamic = errors.New("not static")
 
 // LoadBinary reads a Linux binary of orch and returns the architecture that it
 // is for.
@@ -32,8 +36,8 @@ func LoadBinary(path string) (b *Binary, arch string, err error) {
 	}
 	for _, p := range e.Progs {
 		if p.Type == elf.PT_INTERP {
-			return nil, "", fmt.Errorf("%s is not static, so it may not start on other hosts: "+
-				"build it with CGO_ENABLED=0, as `make build` does", path)
+			return nil, "", fmt.Errorf("%s is %w, so it may not start on other hosts: "+
+				"build it with CGO_ENABLED=0, as `make build` does", path, errDynamic)
 		}
 	}
 	switch e.Machine {
@@ -47,6 +51,6 @@ func LoadBinary(path string) (b *Binary, arch string, err error) {
 	sum := sha256.Sum256(content)
 	return &Binary{
 		Path: path, Sum: hex.EncodeToString(sum[:]), Size: int64(len(content)),
-		CommandSet: commandSetOf(content), revision: revisionOf(content),
+		CommandSet: commandSetOf(content), build: version.Of(content),
 	}, arch, nil
 }

@@ -76,11 +76,8 @@ func (c *checks) host(s *HostState) {
 	case f.OS != "linux":
 		c.fail("it runs "+f.OS, "orch's hosts run Linux")
 		return
-	case o.Binaries[f.Arch] == nil && slices.Contains([]string{archAMD64, archARM64}, f.Arch):
-		c.fail("its architecture is "+f.Arch+", and this orch is for another",
-			fmt.Sprintf("--binary-%s=PATH: GOARCH=%s make build creates one", f.Arch, f.Arch))
 	case o.Binaries[f.Arch] == nil:
-		c.fail("its architecture is "+f.Arch, "orch runs on amd64 and arm64")
+		c.fail(o.noBinary(f.Arch))
 	}
 	if f.Lock != "" {
 		c.fail("it is locked by "+f.Lock, "wait for that run; if it is dead: rm -r "+o.lock())

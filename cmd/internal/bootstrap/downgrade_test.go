@@ -34,8 +34,6 @@ func TestCommandSetOf(t *testing.T) {
 	} {
 		require.Equal(t, want, commandSetOf([]byte(binary)), "%q", binary)
 	}
-	require.Equal(t, "5521930", revisionOf([]byte("\nbuild\tvcs=git\nbuild\tvcs.revision=5521930abcdef\n")))
-	require.Empty(t, revisionOf([]byte("5521930abcdef")))
 }
 
 // answering is a cluster with one engine. It answers Info with each of its command sets in turn, then with the last.
@@ -100,7 +98,7 @@ func TestDowngrade(t *testing.T) {
 					probes = append(probes, c.probe) // the number of engines stays odd
 				}
 				o, ran := world(t, probes...)
-				o.Binaries["amd64"].CommandSet, o.Binaries["amd64"].revision = c.binary, "aaaaaaa"
+				o.Binaries["amd64"].CommandSet, o.Binaries["amd64"].build.Commit = c.binary, "aaaaaaa"
 				cluster := &answering{sets: c.cluster}
 				o.Connect = func(func(context.Context) (net.Conn, error)) Cluster { return cluster }
 				if c.join != "" {

@@ -10,6 +10,7 @@ import (
 
 	"orch/cmd/internal/sshexec"
 	"orch/cmd/internal/systemd"
+	"orch/cmd/internal/version"
 	"orch/engine/api"
 )
 
@@ -25,6 +26,8 @@ type Options struct {
 	SudoPassword func() (string, error)
 	// Binaries has orch's binaries, by Go's names of architectures.
 	Binaries map[string]*Binary
+	// Unavailable has the errors of Installation.Binary for the other architectures. They matter only if a host has one.
+	Unavailable map[string]error
 
 	Cluster       string // its name; empty: "orch"
 	DataDir       string // empty: /var/lib/orch
@@ -73,7 +76,7 @@ type Binary struct {
 	// CommandSet is the newest command set that it is known to support; 0: none.
 	CommandSet uint32
 
-	revision string // the commit that it was built from; "": unknown
+	build version.Build
 }
 
 // States of an operation. A warning doesn't end it; a note belongs to no

@@ -35,8 +35,8 @@ func Upgrade(ctx context.Context, o Options) (*Result, error) {
 		case s.Facts.Status == nil:
 			broken = append(broken, s.String()+": no orch runs on it: orch bootstrap installs or repairs it")
 		case o.Binaries[s.Facts.Arch] == nil:
-			broken = append(broken, fmt.Sprintf("%s: its architecture is %s: --binary-%s=PATH",
-				s, s.Facts.Arch, s.Facts.Arch))
+			text, fix := o.noBinary(s.Facts.Arch)
+			broken = append(broken, fmt.Sprintf("%s: %s: %s", s, text, fix))
 		default:
 			s.Role = role
 		}

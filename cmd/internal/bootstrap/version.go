@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"os/exec"
-	"regexp"
 	"runtime"
 	"strings"
 	"time"
@@ -45,18 +44,12 @@ func commandSetOf(binary []byte) uint32 {
 	return 0
 }
 
-// revisionOf returns the commit that Go has recorded in a binary, or "".
-func revisionOf(binary []byte) string {
-	_, rest, _ := bytes.Cut(binary, []byte("\nbuild\tvcs.revision="))
-	return string(regexp.MustCompile(`^[0-9a-f]{7}`).Find(rest))
-}
-
 // versionTimeout bounds how long a binary may take to print its version.
 const versionTimeout = 10 * time.Second
 
 // describe names a binary in an error: its path, and its version if that can be found out.
 func (b *Binary) describe(ctx context.Context, arch string) string {
-	version := b.revision
+	version := b.build.String()
 	if runtime.GOOS == "linux" && arch == runtime.GOARCH && b.CommandSet > 0 { // only run what is orch
 		ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 		defer cancel()
