@@ -34,7 +34,7 @@ func ChildMain(p Program) {
 	os.Exit(0)
 }
 
-func child(_ Program, args []string, in io.Reader, out io.Writer) error {
+func child(p Program, args []string, in io.Reader, out io.Writer) error {
 	memory, limit, err := boundChild(args)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func child(_ Program, args []string, in io.Reader, out io.Writer) error {
 		return fmt.Errorf("cannot read the bundle: %w", err)
 	}
 	r, err := Eval(context.Background(), Options{
-		Bundle: bundle, ParamsJSON: string(params), MaxTime: limit, MaxMemory: memory,
+		Bundle: bundle, ParamsJSON: string(params), MaxTime: limit, MaxMemory: memory, Program: p,
 	})
 	a := answer{}
 	s := &api.StackSpec{}

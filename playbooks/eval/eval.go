@@ -22,7 +22,7 @@ type Options struct {
 	Path   string      // a playbook on disk
 	Bundle *api.Bundle // or the bundle of an earlier evaluation
 
-	Program Program // with Path
+	Program Program // with Bundle, only its version matters
 
 	// Params by name, as Go values of decoded JSON, or int. Strings are converted to
 	// the param's type, so values of --set can be passed unchanged.
@@ -82,6 +82,9 @@ func evalOnce(ctx context.Context, o Options) (*Result, error) {
 		if err == nil {
 			err = e.includeLibrary()
 		}
+		if err == nil && o.Path != "" {
+			err = e.includeRequirements()
+		}
 		r, err := e.result(err, thread.ExecutionSteps())
 		if err == nil && o.explain != nil {
 			o.explain(e)
@@ -128,7 +131,10 @@ func newEvaluation(o Options) (*evaluation, error) {
 		return nil, errors.New("playbooks: exactly one of Path and Bundle is required")
 	case o.Bundle != nil:
 		e.root = o.Bundle.Root
-		e.src, err = openBundle(o.Bundle)
+		var files bundleSource
+		if files, err = openBundle(o.Bundle); err == nil {
+			e.src, err = files, checkBundle(files, o.Program)
+		}
 	default:
 		open := openDisk
 		if _, edited := o.Unsaved[o.Path]; edited {

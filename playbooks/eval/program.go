@@ -7,7 +7,7 @@ import (
 	"orch/playbooks/packages"
 )
 
-// Program is what the program that evaluates playbooks from a disk contributes. Bundles need none: they have all files.
+// Program is what the program that evaluates playbooks contributes.
 type Program struct {
 	// Version is compared with the version of orch that packages require; "": "dev", which is newer than all.
 	Version string

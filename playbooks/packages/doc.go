@@ -2,7 +2,7 @@
 //
 // orch.mod.star declares what a package is and needs, in the manner of Bazel's MODULE.bazel:
 //
-//	module("acme", version = "1.4.0", orch = "0.9")
+//	module("acme", version = "1.4.0", orch = "0.1")
 //	package("base", version = "1.2.0", source = "https://github.com/acme/base.git")
 //
 // A package's name is its identity: a build has one version of it. As for Go's modules, that is the newest of those

@@ -264,7 +264,7 @@ func (f *File) addModule(v *values) error {
 		}
 	}
 	if m.Orch != "" && CheckVersion(m.Orch) != nil && CheckVersion(m.Orch+".0") != nil {
-		return fmt.Errorf(`orch: %q is not a version of orch, such as "0.9"`, m.Orch)
+		return fmt.Errorf(`orch: %q is not a version of orch, such as "0.1"`, m.Orch)
 	}
 	f.Module = m
 	return nil

@@ -134,11 +134,11 @@ func TestHostCheck(t *testing.T) {
 		want    string
 	}{
 		{"v0.8.2", packages.Module{Name: "acme", Orch: "0.9"}, "acme 1.4.0 needs orch 0.9 or newer, and this"},
-		{"v0.8.2-3-gabcdef0-dirty", packages.Module{Orch: "0.9"}, "this is orch 0.8.2"},
-		{"v0.9.0-3-gabcdef0", packages.Module{Orch: "0.9"}, ""},
+		{"0.8.2+abcdef0.modified", packages.Module{Orch: "0.9"}, "this is orch 0.8.2"},
+		{"0.9.0+abcdef0", packages.Module{Orch: "0.9"}, ""},
 		{"v0.10.0", packages.Module{Orch: "0.9.1"}, ""},
 		{"dev", packages.Module{Orch: "0.9"}, ""},
-		{"2e4f9a1", packages.Module{Orch: "99.0"}, ""},
+		{"0.1.0+2e4f9a1", packages.Module{Orch: "99.0"}, "needs orch 99.0 or newer, and this is orch 0.1.0:"},
 		{"v0.9.0", packages.Module{Ops: []string{"surge"}}, ""},
 		{"v0.9.0", packages.Module{Ops: []string{"srge"}}, `did its author mean "surge"?`},
 		{"v0.9.0", packages.Module{Orch: "0.9", Ops: []string{"mirror"}},

@@ -51,11 +51,11 @@ func compatible(a, b string) bool {
 
 // Host is the orch that packages run on.
 type Host struct {
-	Version string   // as `git describe` prints it; "dev" and hashes of commits count as newer than all releases
+	Version string   // such as "0.1.0+5521930"; "dev" counts as newer than all releases
 	Ops     []string // names of the functions of r, the argument of strategies
 }
 
-var described = lazyregexp.New(`^v?(\d+\.\d+\.\d+(?:-(?:alpha|beta|rc)[0-9.]*)?)(?:-\d+-g[0-9a-f]+)?(?:-dirty)?$`)
+var hostRelease = lazyregexp.New(`^v?(\d+\.\d+\.\d+(?:-[0-9A-Za-z.-]+)?)(?:\+.*)?$`)
 
 // Check returns an error if the package needs a newer orch. name is that of the package in the error. If the module has
 // a name, the error recommends an older version of it.
@@ -64,7 +64,7 @@ func (h Host) Check(name string, m Module) error {
 	if m.Name == "" {
 		upgrade = "upgrade orch"
 	}
-	if v := described.FindStringSubmatch(h.Version); v != nil && m.Orch != "" && Compare(v[1], m.Orch) < 0 {
+	if v := hostRelease.FindStringSubmatch(h.Version); v != nil && m.Orch != "" && Compare(v[1], m.Orch) < 0 {
 		return fmt.Errorf("%s needs orch %s or newer, and this is orch %s: %s", name, m.Orch, v[1], upgrade)
 	}
 	for _, op := range m.Ops {

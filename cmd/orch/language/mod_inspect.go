@@ -99,7 +99,7 @@ func modPublishCommand(in *modFlags) *cobra.Command {
 		Use: "publish TARGET", Short: "Publish this package to a registry or as an archive",
 		Long: `Publish this folder as a package, under the name and version in orch.mod.star:
 
-  module("acme", version = "1.4.0", orch = "0.9")
+  module("acme", version = "1.4.0", orch = "0.1")
 
 TARGET is a registry repository or a file name; {version} stands for the
 version. Hidden files and vendor/ are left out. A published version never
