@@ -1,19 +1,40 @@
-# What one does with this checkout. `make` or `make help` lists it.
+# What one does with this checkout. `make` builds orch, and `make help` lists the rest.
 # Go is all that is needed; the demo uses Docker where it answers.
 
-VERSION := $(shell git describe --always --dirty --tags 2>/dev/null || echo dev)
-LDFLAGS := -s -w -X orch/cmd/internal/cli.Version=$(VERSION)
+PREFIX ?= /usr/local
+# The architectures of the Linux hosts that the installed orch can bootstrap.
+ARCHES ?= amd64 arm64
+PLATFORMS ?= linux-amd64 linux-arm64 darwin-amd64 darwin-arm64
+# `sudo make install` may not find go, so this asks uname.
+native := $(shell uname -sm | tr 'A-Z ' 'a-z-' | sed 's/x86_64/amd64/; s/aarch64/arm64/')
+other-binaries := $(filter-out bin/orch-$(native),$(ARCHES:%=bin/orch-linux-%))
+SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null)
+build-orch = CGO_ENABLED=0 go build -ldflags '-s -w' -o $@ ./cmd/orch
 # playbooks/compose/jsonschema is a module of its own, which ./... leaves out.
 REPLACED := github.com/santhosh-tekuri/jsonschema/v6/...
 export CGO_ENABLED ?= 0
 # With the same flags, the program, the tests and what they build share Go's cache.
 export GOFLAGS += -trimpath
 
-.DEFAULT_GOAL := help
-.PHONY: help demo build test check lint test-hosts test-docker29 test-vm bench bench-cluster bench-network bench-scale soak fmt proto clean FORCE
+.DEFAULT_GOAL := all
+.PHONY: all install uninstall dist help demo build test check lint test-hosts test-docker29 test-vm bench bench-cluster bench-network bench-scale soak fmt proto clean FORCE
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+all: bin/orch bin/share $(other-binaries) ## what `make install` installs; this is the default
+	@touch bin/.built
+
+install: ## orch, its man pages and completions, in PREFIX=/usr/local; ARCHES=amd64 builds for fewer hosts
+	@$(run-installer)
+
+uninstall: ## removes what `make install` has installed in PREFIX; tasks and data stay
+	@$(run-installer)
+
+run-installer = sh cmd/dist/install.sh $@ '$(DESTDIR)$(PREFIX:%/=%)' '$(MAKE)' $(other-binaries)
+
+dist: bin/share $(PLATFORMS:%=bin/orch-%) bin/orch-linux-amd64 bin/orch-linux-arm64 ## archives, packages and checksums in bin/dist; PLATFORMS=linux-amd64 for fewer
+	SOURCE_DATE_EPOCH=$(SOURCE_DATE_EPOCH) go run ./cmd/dist $(PLATFORMS)
 
 demo: bin/orch bin/demo ## TICK on this machine: see http://127.0.0.1:8888; CHECK=1 proves it and ends
 	@bin/demo -orch bin/orch $(if $(CHECK),-check) $(if $(BUILD),-build) $(if $(RUNTIME),-runtime $(RUNTIME))
@@ -21,7 +42,18 @@ demo: bin/orch bin/demo ## TICK on this machine: see http://127.0.0.1:8888; CHEC
 build: bin/orch ## bin/orch, static, with the version inside
 
 bin/orch: FORCE
-	go build -ldflags '$(LDFLAGS)' -o $@ ./cmd/orch
+	$(build-orch)
+
+bin/orch-%: FORCE
+	GOOS=$(word 1,$(subst -, ,$*)) GOARCH=$(word 2,$(subst -, ,$*)) $(build-orch)
+
+bin/share: bin/orch FORCE
+	@rm -rf $@
+	@mkdir -p $@/bash-completion/completions $@/zsh/site-functions $@/fish/vendor_completions.d
+	SOURCE_DATE_EPOCH=$(SOURCE_DATE_EPOCH) bin/orch man $@/man/man1 >/dev/null
+	bin/orch completion bash >$@/bash-completion/completions/orch
+	bin/orch completion zsh >$@/zsh/site-functions/_orch
+	bin/orch completion fish >$@/fish/vendor_completions.d/orch.fish
 
 bin/demo: FORCE
 	go build -ldflags '-s -w' -o $@ ./cmd/demo
@@ -36,7 +68,7 @@ lint:
 	go tool staticcheck ./... $(REPLACED)
 
 # The packages whose tests start hosts, a browser, the demo's databases or virtual machines.
-with-hosts := ./cmd/e2e/hosts ./cmd/e2e/browser ./cmd/internal/testhosts ./cmd/demo
+with-hosts := ./cmd/e2e/hosts ./cmd/e2e/browser ./cmd/e2e/install ./cmd/internal/testhosts ./cmd/demo
 with-guests := ./cmd/e2e/vm
 # Those that compute on one goroutine or run orch as a program, where the race detector has nothing to find.
 raceless := ./cmd/e2e/... ./cmd/orch ./builtins/... ./engine/simulate/... ./engine/spec/... \

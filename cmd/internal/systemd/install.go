@@ -18,6 +18,10 @@ import (
 // installedBinary is where a binary is copied that isn't installed yet, as by `orch bootstrap`.
 const installedBinary = "/usr/local/bin/orch"
 
+// enabledPath is a link to the unit once that is enabled. The unit of the .deb and the .rpm is in /usr, and counts only
+// then: its presence doesn't mean that it runs this host's node.
+const enabledPath = "/etc/systemd/system/multi-user.target.wants/" + Name
+
 // host is what decides whether the unit can be installed.
 type host struct {
 	booted    bool   // systemd runs
@@ -30,6 +34,9 @@ func thisHost() (host, error) {
 	_, err := os.Stat("/run/systemd/system") // see sd_booted(3)
 	h := host{booted: err == nil, root: os.Geteuid() == 0}
 	text, err := os.ReadFile(Path)
+	if errors.Is(err, os.ErrNotExist) {
+		text, err = os.ReadFile(enabledPath)
+	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return h, err
 	}

@@ -44,9 +44,13 @@ func (h *Host) boot(ctx context.Context, o Options) (err error) {
 			return err
 		}
 	}
+	overlays := strings.Join(owned, " ")
+	if o.OwnUsr {
+		overlays = strings.Replace(overlays, "/usr/local", "/usr", 1)
+	}
 	h.ns, err = hold(syscall.CLONE_NEWNS|syscall.CLONE_NEWUTS|syscall.CLONE_NEWPID|syscall.CLONE_NEWNET, hostScript,
 		"NAME="+h.Name, "SET="+h.set.Dir, "DIR="+h.Dir, "HOSTS="+h.set.names(),
-		"OWNED="+strings.Join(owned, " "), "EMPTY="+strings.Join(empty, " "))
+		"OWNED="+overlays, "EMPTY="+strings.Join(empty, " "))
 	if err != nil {
 		return err
 	}

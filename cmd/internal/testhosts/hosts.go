@@ -38,6 +38,9 @@ type Options struct {
 	// SSH starts an sshd on each host, on port 22. The key in KeyFile may log in
 	// as root.
 	SSH bool
+	// OwnUsr gives each host its own /usr, not just /usr/local, so that it can
+	// install packages.
+	OwnUsr bool
 }
 
 // Set is a number of hosts on one switch.
