@@ -12,6 +12,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
+	"orch/cmd/orch/inside"
 )
 
 // An announcer prints the first line of a command, which names the cluster that it acts on.
@@ -42,8 +43,9 @@ var announcers = []struct {
 	}},
 	{announceIf(isDeploying), []string{"service create"}},
 	{announceIf(hasSettings), []string{"route settings"}},
+	{announceIf(isUpload), []string{"cp"}},
 	// Standard error belongs to the program in the task, so scripts get nothing else there.
-	{announceIf(isWatched), []string{"attach", "cp", "exec"}},
+	{announceIf(isWatched), []string{"attach", "exec"}},
 
 	// These change this machine, whichever context is in use.
 	{announceLocal, []string{
@@ -102,7 +104,8 @@ func announcerOf(cmd *cobra.Command) (a announcer, known bool) {
 }
 
 func announceCurrent(cmd *cobra.Command, _ []string) {
-	if t, err := clients.CurrentTarget(); err == nil { // otherwise the command can't connect, and reports why
+	// Without a target, the command can't connect, and reports why.
+	if t, err := clients.CurrentTarget(); err == nil && (t.Address != "" || clients.CanHost()) {
 		cli.Announce(cmd, t.Line(), t.Place())
 	}
 }
@@ -150,6 +153,9 @@ func hasSettings(cmd *cobra.Command, _ []string) bool {
 	cmd.Flags().Visit(func(f *pflag.Flag) { found = found || f.Name != "output" && f.Name != "context" })
 	return found
 }
+
+// isUpload reports whether `orch cp` copies into a task.
+func isUpload(_ *cobra.Command, args []string) bool { return inside.IsInTask(args[1]) }
 
 // isWatched reports whether standard error is a terminal.
 func isWatched(cmd *cobra.Command, _ []string) bool {

@@ -223,3 +223,44 @@ stack("naps", services = [service("nap", runtime = "process", command = ["tail",
 	}
 	e2e.Says(t, o.run(0, "bootstrap", "-F", o.ssh, "--reset", "--yes", inventory), "0 hosts reset")
 }
+
+// Bootstrap names its cluster, warns about one that `orch run -d` left on a host, and says that it switches the default
+// context.
+func TestBootstrapSaysWhichCluster(t *testing.T) {
+	set, o := bootstrapHosts(t, 1)
+	host := set.Hosts[0]
+	inventory := o.file("hosts.txt", host.Addr+"\n")
+	onHost := func(script string) string {
+		t.Helper()
+		cmd := host.Command(t.Context(), "sh", "-ec", "unset ORCH_HOME ORCH_CONTEXT XDG_STATE_HOME; "+
+			"export HOME=/root PATH=/root/bin:$PATH; cd; "+script)
+		program, err := os.Open(o.orch)
+		e2e.Must(t, err)
+		defer program.Close()
+		cmd.Stdin = program
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, out)
+		}
+		return string(out)
+	}
+	onHost(`mkdir bin; cat >bin/orch; chmod +x bin/orch; echo 'stack("old")' >old.star; orch run -d old.star`)
+
+	const stop = "ORCH_HOME=/root/.local/state/orch orch down --context local"
+	out := o.run(0, "bootstrap", "-F", o.ssh, "--cluster", "prod", inventory)
+	want := "Cluster: the one on the hosts from " + inventory + " (" + host.Addr + ")\n"
+	if !strings.HasPrefix(out, want) {
+		t.Errorf("the first line is not %q", want)
+	}
+	e2e.Says(t, out, `will form the new cluster "prod"`, "a separate local cluster of root runs on it", stop,
+		"Switched the default context from local to prod. To switch back: orch context use local")
+	e2e.Says(t, o.run(0, "node", "label", "n1", "a=b"), "Cluster: prod at "+host.Addr+":4747 (context prod)\n")
+	e2e.Says(t, onHost("orch node label n1 a=c"), "Cluster: prod, through this machine (n1)\n")
+
+	e2e.Says(t, onHost(stop), "Cluster: local, on this machine (n1)\n", "is stopped")
+	out = o.run(0, "bootstrap", "-F", o.ssh, inventory)
+	e2e.Says(t, out, `Found cluster "prod"`, "Nothing to do")
+	if strings.Contains(out, "separate local cluster") || strings.Contains(out, "Switched") {
+		t.Error("the second run repeats what no longer holds")
+	}
+}

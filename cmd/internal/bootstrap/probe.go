@@ -72,13 +72,6 @@ type Facts struct {
 	Paths    map[string]string // by endpoint: whether the host reaches it; see reach
 }
 
-// Leftover is a cluster that `orch run` or `orch engine` started in a user's default data folder, and that nobody has
-// stopped.
-type Leftover struct {
-	User, Dir string
-	Running   bool // else its daemon has died, and may have left tasks
-}
-
 // usersPath is the file that lists the users of a host with their home folders.
 const usersPath = "/etc/passwd"
 

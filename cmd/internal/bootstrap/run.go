@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,7 +111,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	}
 	reach(ctx, r.all, r.Options)
 	each(ctx, r.Parallel, r.all, func(s *HostState) { s.probeFirewall(ctx) })
-	result := &Result{Findings: check(r.all, r.Options, r.id)}
+	result := &Result{Findings: append(check(r.all, r.Options, r.id), checkLeftovers(r.all)...)}
 	for _, f := range result.Findings {
 		if f.Error {
 			r.fail(f.Host, errors.New(f.Text))
@@ -131,6 +132,9 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	stopped, err := r.checkQuorum(good)
 	if err != nil {
 		return nil, err
+	}
+	if first != nil {
+		r.say(Event{State: EventNote, Text: fmt.Sprintf("The hosts will form the new cluster %q.", r.Cluster)})
 	}
 	plans := r.plans(ctx, good, first, first == nil && stopped == nil)
 	for _, s := range good {
@@ -182,7 +186,7 @@ func checkExplicitRoles(hosts []*Host, others int) error {
 	return checkEngineCount(engines)
 }
 
-// probeAll connects to all hosts and probes them.
+// probeAll connects to all hosts, probes them and reports the cluster that they are in.
 func (r *run) probeAll(ctx context.Context) {
 	each(ctx, r.Parallel, r.all, func(s *HostState) {
 		name := s.String() // setName may change it
@@ -194,6 +198,9 @@ func (r *run) probeAll(ctx context.Context) {
 		}
 		r.say(Event{Host: name, Op: OpProbe, State: EventFailed, Text: s.Err.Error()})
 	})
+	if id, name := clusterOf(r.all); id != "" {
+		r.say(Event{State: EventNote, Text: fmt.Sprintf("Found cluster %q on the hosts.", cmp.Or(name, id))})
+	}
 }
 
 func (r *run) probeHost(ctx context.Context, s *HostState) error {

@@ -38,7 +38,7 @@ To stop one stack, as ` + "`docker compose down`" + ` does, use ` + "`orch stack
 			}
 			if name != "" {
 				return fmt.Errorf("`orch down` stops the cluster of this machine, and context %q is in use: "+
-					"run `orch context use local` first, or `orch stack rm` to remove stacks there", name)
+					"run `orch context use local` first, or `orch stack stop` to stop a stack there", name)
 			}
 			client, host, err := clients.ConnectLocal(ctx)
 			if errors.Is(err, clients.ErrDaemonDied) {

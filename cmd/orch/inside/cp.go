@@ -63,6 +63,12 @@ With - instead of a path on this machine, a tar archive is read or written.`,
 	return cmd
 }
 
+// IsInTask reports whether an argument of `orch cp` is a path in a task.
+func IsInTask(arg string) bool {
+	_, _, ok := cutRemote(arg)
+	return ok
+}
+
 // cutRemote splits TASK:PATH. Paths on this machine that look like that can be written with ./ in front.
 func cutRemote(arg string) (target, name string, ok bool) {
 	target, name, ok = strings.Cut(arg, ":")
