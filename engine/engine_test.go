@@ -373,7 +373,7 @@ func TestRefusals(t *testing.T) {
 	_, err = c.RollbackStack(ctx, connect.NewRequest(&api.RollbackStackRequest{Stack: "web"}))
 	check("nothing to roll back to", err, connect.CodeFailedPrecondition, "nothing to roll back to")
 	_, err = c.ScaleService(ctx, connect.NewRequest(&api.ScaleServiceRequest{Service: "web/app", Replicas: -1}))
-	check("fewer than none", err, connect.CodeInvalidArgument, "less than none")
+	check("fewer than none", err, connect.CodeInvalidArgument, "must be 0 or more")
 	_, err = c.ScaleService(ctx, connect.NewRequest(&api.ScaleServiceRequest{Service: "web/nope"}))
 	check("an unknown service", err, connect.CodeNotFound, `there is no service "web/nope"`)
 	_, err = c.PutSecret(ctx, connect.NewRequest(&api.PutSecretRequest{Name: "big", Value: make([]byte, 600<<10)}))

@@ -64,7 +64,7 @@ func TestAccessLogs(t *testing.T) {
 			"! b is too old|! no route of shop/db logs its requests: add access_log = True to route()|shop/db tail 0 "},
 		{&api.LogsRequest{Stack: "shop", Service: "web", Tail: 5, Follow: true}, 3,
 			"! b is too old|shop/web tail -1 since 1001|shop/web tail 5 since 0"},
-		{&api.LogsRequest{Stack: "shop", Service: "web.1"}, 1, "! invalid_argument: access logs are those of a stack"},
+		{&api.LogsRequest{Stack: "shop", Service: "web.1"}, 1, "! invalid_argument: access logs belong to a stack"},
 		{&api.LogsRequest{Stack: "shop", Service: "wbe"}, 1, `! not_found: there is no service "shop/wbe"`},
 	} {
 		d.LogSource = &restarting{}

@@ -35,7 +35,7 @@ func TestInstancesOfOnePlaybook(t *testing.T) {
 		},
 		"the same port": {
 			first: &api.PortSpec{Target: 80, Publish: 8080}, second: &api.PortSpec{Target: 80, Publish: 8080},
-			want: `shop-b.star:3:4: service "web" publishes port 8080, which service "web" of stack "shop-a" publishes`,
+			want: `shop-b.star:3:4: service "web" publishes port 8080, which service "web" of stack "shop-a" already`,
 		},
 		"on another address": {
 			first:  &api.PortSpec{Target: 80, Publish: 8080, HostIp: "10.0.0.1"},

@@ -39,7 +39,7 @@ func (s *Server) ListJobs(
 		}
 		one := status.Job(v, svc, now)
 		if leader == "" {
-			one.Reason = "no engine leads the cluster: runs that are due start late"
+			one.Reason = "the cluster has no leader: scheduled runs will start late"
 		}
 		out.Jobs = append(out.Jobs, one)
 	}

@@ -34,7 +34,7 @@ func (s *Server) Login(
 	settings := v.Cluster().GetLogin()
 	if settings == nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(
-			"nobody can log in to this cluster: an admin can allow it with `orch cluster login set`"))
+			"login is not enabled for this cluster: an admin can enable it with `orch cluster login set`"))
 	}
 	user, err := login.Verify(ctx, settings, r.Msg, key)
 	if err != nil {

@@ -70,7 +70,7 @@ func (s *Server) CreateLoginLink(
 		return nil, connect.NewError(connect.CodePermissionDenied,
 			fmt.Errorf("only an admin, or %q with its own certificate, may create this link", name))
 	case o == nil && r.Msg.Operator == "":
-		return nil, invalid("name the operator whose rights the link has: `orch operator ls` lists them")
+		return nil, invalid("name the operator that the link is for: `orch operator ls` lists them")
 	case o == nil:
 		return nil, notFound(v, "operator", name)
 	case o.Login != "":

@@ -31,7 +31,7 @@ func (s *Server) Logs(
 	switch {
 	case m.Access && (m.Task != "" || slot != nil):
 		return connect.NewError(connect.CodeInvalidArgument, errors.New(
-			"access logs are those of a stack or a service: the tasks that answered are in their lines"))
+			"access logs belong to a stack or a service; each line names the task that responded"))
 	case m.Task != "":
 		if v.Task(m.Task) == nil {
 			return notFound(v, "task", m.Task)
@@ -67,9 +67,9 @@ func checkFilter(m *api.LogsRequest) error {
 	case !slices.Contains(levels, f.GetLevel()):
 		return fmt.Errorf("%q is not a level: use debug, info, warn or error", f.Level)
 	case f.GetLevel() != "" && m.Access:
-		return errors.New("the lines of access logs have no level")
+		return errors.New("access logs have no levels")
 	case f.GetUntil() != nil && m.Follow:
-		return errors.New("new lines can't be followed until a time in the past")
+		return errors.New("cannot follow new lines when the end time is in the past")
 	}
 	if _, err := regexp.Compile(m.Filter.GetGrep()); err != nil {
 		return fmt.Errorf("cannot search for %q: %w", m.Filter.Grep, err)
@@ -202,7 +202,7 @@ func (s *Server) logsOn(
 				return ctx.Err()
 			}
 			if leader, _ := s.Store.Leader(); leader != s.NodeID { // no node will connect
-				return connect.NewError(connect.CodeUnavailable, errors.New("this engine does not lead any more"))
+				return connect.NewError(connect.CodeUnavailable, errors.New("this engine is no longer the leader"))
 			}
 		}
 	}

@@ -143,8 +143,8 @@ func (s *Server) DeleteNode(
 	}
 	if n.Status == api.NodeUp && !r.Msg.Force {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"node %q is up: `orch cluster leave` on its host takes it out in order; "+
-				"--force removes it as it is, and its tasks are stopped", n.Name))
+			"node %q is up: `orch cluster leave` on its host removes it gracefully; --force removes it immediately "+
+				"and stops its tasks", n.Name))
 	}
 	if n.Role == string(ca.Engine) {
 		if err := s.Engines.MayLeave(n.Id); err != nil {
@@ -238,7 +238,7 @@ func (s *Server) AddOperator(
 	}
 	if old := s.Store.View().Operator(m.Name); old != nil && old.KeyDigest != o.KeyDigest {
 		return nil, connect.NewError(connect.CodeAlreadyExists,
-			fmt.Errorf("operator %q exists already, with another key: `orch operator rm` it first", m.Name))
+			fmt.Errorf("operator %q already exists, with another key: `orch operator rm` it first", m.Name))
 	}
 	audit.Describe(ctx, &api.AuditEntry{Detail: describeRights(o)})
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutOperator{PutOperator: o}}); err != nil {
@@ -318,14 +318,16 @@ func (s *Server) RenewOperator(
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errNoOperator)
 	}
 	if o.Login != "" {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("who has logged in does so again"))
+		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(
+			"an operator who logged in through a provider must log in again"))
 	}
 	_, digest, err := ca.ParseRequest(r.Msg.Csr)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if digest != o.KeyDigest {
-		return nil, connect.NewError(connect.CodePermissionDenied, fmt.Errorf("operator %q has another key", o.Name))
+		return nil, connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
+			"operator %q has a different key", o.Name))
 	}
 	return s.credentials(o, r.Msg.Csr, ca.OperatorLife)
 }

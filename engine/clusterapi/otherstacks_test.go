@@ -112,7 +112,7 @@ func TestReferencesToOtherStacks(t *testing.T) {
 		{"between processes", "", reads(program("web"), "infra/log", 514)},
 		{"a job", "", waits(container("web", "own"), "infra/backup", "done")},
 		{"a job's address", "a job has no address", reads(container("web", net), "infra/backup", 1)},
-		{"done", "only a job can be done", waits(container("web", net), "infra/db", "done")},
+		{"done", "done() only applies to jobs", waits(container("web", net), "infra/db", "done")},
 	} {
 		_, err := d.run(stackOf("shop", c.service), false)
 		wants(t, c.name, err, c.want)

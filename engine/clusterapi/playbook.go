@@ -31,7 +31,7 @@ func (s *Server) GetPlaybook(
 	}
 	if out.Bundle = v.Bundle(release.BundleHash); out.Bundle == nil {
 		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf(
-			"the sources of release %d of stack %q are not kept any more", out.Release, name))
+			"the sources of release %d of stack %q are no longer kept", out.Release, name))
 	}
 	out.ParamsJson = release.ParamsJson
 	return connect.NewResponse(out), nil

@@ -72,7 +72,7 @@ func (s *Server) RetryRoute(
 	}
 	if c.State != api.CertificateFailing {
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("nothing has to be retried: the certificate of %s is %s", name, c.State))
+			fmt.Errorf("there is nothing to retry: the certificate of %s is %s", name, c.State))
 	}
 	audit.Describe(ctx, &api.AuditEntry{About: "certificate " + name})
 	return connect.NewResponse(&api.RetryRouteResponse{}),
@@ -238,7 +238,7 @@ func (s *Server) settings(old *api.RouteSettings, m *api.SetRouteSettingsRequest
 	case hostOf(t.Url) == "":
 		return nil, fmt.Errorf("%q is not the URL of a collector, such as http://collector:4318/v1/traces", t.Url)
 	case t.Percent > 100:
-		return nil, fmt.Errorf("cannot trace %d %% of the requests: give 0 to 100", t.Percent)
+		return nil, fmt.Errorf("cannot trace %d %% of the requests: use 0 to 100", t.Percent)
 	default:
 		settings.Tracing = t
 	}
@@ -269,7 +269,7 @@ func (s *Server) settings(old *api.RouteSettings, m *api.SetRouteSettingsRequest
 func (s *Server) directory(known []*api.AcmeDirectory, d *api.AcmeDirectory) (*api.AcmeDirectory, error) {
 	u, err := url.Parse(d.Url)
 	if err != nil || u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("a CA is given by the URL of its ACME directory, such as "+
+		return nil, fmt.Errorf("a CA must be the URL of its ACME directory, such as "+
 			"https://ca.example.com/acme/acme/directory, not %q", d.Url)
 	}
 	if d.Roots != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(d.Roots)) {
@@ -295,11 +295,11 @@ func (s *Server) directory(known []*api.AcmeDirectory, d *api.AcmeDirectory) (*a
 func (s *Server) dns(known, d *api.DnsSettings) (*api.DnsSettings, error) {
 	switch {
 	case d.Server != "" && d.Exec != "":
-		return nil, errors.New("DNS is changed by a server or by a command, not by both")
+		return nil, errors.New("use either a DNS server or a DNS command, not both")
 	case d.Exec != "":
 		if path.Clean(d.Exec) != d.Exec || !path.IsAbs(d.Exec) {
-			return nil, fmt.Errorf("the command that changes DNS is an absolute path on the engines without "+
-				"arguments, such as /usr/local/bin/dns-hook, not %q", d.Exec)
+			return nil, fmt.Errorf("the DNS command must be an absolute path on the engines without arguments, such "+
+				"as /usr/local/bin/dns-hook, not %q", d.Exec)
 		}
 		return &api.DnsSettings{Exec: d.Exec}, nil
 	case d.Server == "":
@@ -311,7 +311,7 @@ func (s *Server) dns(known, d *api.DnsSettings) (*api.DnsSettings, error) {
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" ||
 		strings.ContainsAny(host, "/ ") {
-		return nil, fmt.Errorf("a DNS server is given by its address, such as ns1.example.com:53, not %q", d.Server)
+		return nil, fmt.Errorf("a DNS server must be an address, such as ns1.example.com:53, not %q", d.Server)
 	}
 	out := &api.DnsSettings{Server: net.JoinHostPort(host, port), KeyName: cmp.Or(d.KeyName, known.GetKeyName())}
 	switch {

@@ -29,7 +29,7 @@ func (s *Server) PutSecret(
 	}
 	if s.Store.View().CurrentSecret("", m.Name) != nil && !m.Replace {
 		return nil, connect.NewError(connect.CodeAlreadyExists,
-			fmt.Errorf("secret %q exists already: `orch secret rotate` gives it a new value", m.Name))
+			fmt.Errorf("secret %q already exists: `orch secret rotate` gives it a new value", m.Name))
 	}
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutSecret{PutSecret: value}}); err != nil {
 		return nil, err

@@ -55,7 +55,7 @@ func (s *Server) openArchive(
 	}
 	find, did, which := rowToExport, "export", "has volume "
 	if m.Archive.Operation != "" {
-		find, did, which = rowToImport, "upload", "is to get volume "
+		find, did, which = rowToImport, "upload", "is to receive volume "
 	}
 	row, n, err := find(v, m.Target, m.Archive)
 	if err != nil {
@@ -108,7 +108,7 @@ func rowToExport(v state.View, id string, a *api.TunnelArchive) (*api.Volume, *a
 	case state.AgentSet(v.Node(rows[0].NodeId)) < state.RecordsVolumes:
 		why = fmt.Sprintf("its node %s runs an older orch; `orch upgrade` upgrades it", rows[0].NodeName)
 	case rows[0].Missing:
-		why = fmt.Sprintf("it is gone from node %s; `orch volume ls` shows what resolves that", rows[0].NodeName)
+		why = fmt.Sprintf("it is gone from node %s; `orch volume ls` shows how to resolve that", rows[0].NodeName)
 	default:
 		return rows[0], v.Node(rows[0].NodeId), nil
 	}

@@ -101,7 +101,7 @@ func (s *Server) planRemoval(
 		case x.Row != nil && (x.Row.Kind != api.VolumeManaged || !volume.HasNoTrash(v, x.Row)):
 		case isSilent:
 			return nil, false, connect.NewError(connect.CodeUnavailable,
-				fmt.Errorf("node %q, where volume %q is, doesn't answer: %s", x.Node, x.Id, why))
+				fmt.Errorf("node %q, which holds volume %q, is not responding: %s", x.Node, x.Id, why))
 		case x.Place != "":
 			atOnce = append(atOnce, x)
 		}

@@ -35,13 +35,13 @@ func (s *Server) PutWebhook(
 	case err != nil:
 		return nil, invalid("%v", err)
 	case strings.Contains(m.Name, "/"):
-		return nil, invalid("names with a / are those of the webhooks of playbooks")
+		return nil, invalid("names with a / are reserved for webhooks that playbooks declare")
 	case m.Job == "" && h.Host == "":
-		return nil, invalid("the URL of a webhook starts with https:// or http:// and a host name")
+		return nil, invalid("a webhook's URL must start with https:// or http:// and a host name")
 	case m.Job != "" && s.Store.View().Service(m.Job).GetSpec().GetMode() != api.ModeJob:
 		return nil, invalid("there is no job %q; `orch job ls` lists them", m.Job)
 	case m.Job != "" && m.Format != "":
-		return nil, invalid("a job gets a text: leave the format out")
+		return nil, invalid("a job receives plain text: leave out the format")
 	case !slices.Contains(formats, h.Format):
 		return nil, invalid("unknown format %q: use json, slack, discord or otlp", h.Format)
 	case h.Format == api.FormatOTLP && len(h.On) > 0:

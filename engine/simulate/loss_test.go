@@ -53,7 +53,8 @@ func TestLoss(t *testing.T) {
 	must(w.NodeUp(&api.Node{Id: "b"}))
 	got := loss()
 	for _, want := range []string{
-		"2s; ", "app/web.1#1 -> b;", "app/web.2#1 -> b", `app/db.1#1 -> node "a", where volume "app/data" is, is down`,
+		"2s; ", "app/web.1#1 -> b;", "app/web.2#1 -> b",
+		`app/db.1#1 -> node "a", which holds volume "app/data", is down`,
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("with two nodes: %s, want %s", got, want)

@@ -51,17 +51,17 @@ func parseTerm(s string) (term, error) {
 			inner, ok := strings.CutPrefix(value, "(")
 			inner, closed := strings.CutSuffix(inner, ")")
 			if !ok || !closed {
-				return t, fmt.Errorf("`in` wants a list in parentheses, such as (a, b)")
+				return t, fmt.Errorf("`in` needs a list in parentheses, such as (a, b)")
 			}
 			for _, v := range strings.Split(inner, ",") {
 				if v = strings.TrimSpace(v); v == "" {
-					return t, fmt.Errorf("`in` wants values between its commas")
+					return t, fmt.Errorf("`in` needs values between its commas")
 				}
 				t.values = append(t.values, v)
 			}
 		case ">=":
 			if _, err := strconv.ParseFloat(value, 64); err != nil {
-				return t, fmt.Errorf("`>=` wants a number, not %q", value)
+				return t, fmt.Errorf("`>=` needs a number, not %q", value)
 			}
 			fallthrough
 		default:
@@ -100,7 +100,8 @@ func (c Constraint) NeverHolds() string {
 			case t.key == "node.role" && roles[strings.ToLower(v)] == "":
 				return fmt.Sprintf("constraint %q: a node's role is engine or worker, never %s", c.Text, v)
 			case strings.ContainsAny(v, `"'`):
-				return fmt.Sprintf("constraint %q: leave out the quotes around %s, they would count", c.Text, v)
+				return fmt.Sprintf(
+					"constraint %q: leave out the quotes around %s; they would be part of the value", c.Text, v)
 			}
 		}
 	}

@@ -117,7 +117,7 @@ func parse(m protoreflect.Message, f protoreflect.FieldDescriptor, value string)
 	}
 	text := fmt.Sprintf("{%s: %s}", quote(string(f.Name())), value)
 	if err := protojson.Unmarshal([]byte(text), out.Interface()); err != nil {
-		return nil, fmt.Errorf("it is no %s", expected(f))
+		return nil, fmt.Errorf("it is not a %s", expected(f))
 	}
 	return out, nil
 }

@@ -18,7 +18,7 @@ func CheckEventType(pattern string) error {
 	subject, _, _ := strings.Cut(pattern, ".")
 	if _, err := path.Match(pattern, ""); err != nil || !strings.ContainsAny(pattern, ".*") ||
 		!slices.ContainsFunc(eventSubjects, func(s string) bool { ok, _ := path.Match(subject, s); return ok }) {
-		return fmt.Errorf(`%q is not a type of events such as "node.down" or "release.*"`, pattern)
+		return fmt.Errorf(`%q is not an event type such as "node.down" or "release.*"`, pattern)
 	}
 	return nil
 }

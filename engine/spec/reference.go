@@ -79,7 +79,7 @@ func (v *validator) references() {
 		case !validName.MatchString(stack) || !validName.MatchString(name):
 			v.problem(r.Origin, "service %q refers to %q, which is not of the form STACK/SERVICE", r.Service, r.To)
 		case stack == v.spec.Name:
-			v.problem(r.Origin, "service %q refers to %q as if it were of another stack: use the service itself",
+			v.problem(r.Origin, "service %q refers to %q as if it were in another stack: use the service itself",
 				r.Service, r.To)
 		}
 	}
@@ -97,11 +97,11 @@ func (v *validator) networks() {
 			v.problem(origin, "network %q: %s", n.Name, why)
 		case !Elsewhere(n.Name):
 		case !n.External:
-			v.problem(origin, "network %q is of another stack: add external = True", n.Name)
+			v.problem(origin, "network %q belongs to another stack: add external = True", n.Name)
 		case !validName.MatchString(stack) || name == "" || Elsewhere(name):
 			v.problem(origin, "network %q is not of the form STACK/NETWORK", n.Name)
 		case stack == v.spec.Name:
-			v.problem(origin, "network %q is of this stack: use network(%q), without external", n.Name, name)
+			v.problem(origin, "network %q belongs to this stack: use network(%q), without external", n.Name, name)
 		}
 	}
 }

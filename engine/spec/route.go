@@ -99,7 +99,7 @@ func (v *validator) routes() {
 			for _, name := range RouteNames(r) {
 				for _, o := range byName[name] {
 					if clash := RouteClash(r, o.route); clash != "" {
-						v.problem(origin, "service %q takes the requests for %s, which service %q takes already",
+						v.problem(origin, "service %q has a route for %s, which service %q already serves",
 							s.Name, clash, o.service)
 						break
 					}
@@ -122,7 +122,7 @@ func (v *validator) route(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
 	if !slices.ContainsFunc(s.Ports, func(p *api.PortSpec) bool {
 		return p.Target == r.Port && p.Protocol != api.ProtocolUDP
 	}) {
-		v.problem(origin, "service %q: route %q leads to port %d, which is not among its ports", s.Name, r.Host, r.Port)
+		v.problem(origin, "service %q: route %q targets port %d, which is not among its ports", s.Name, r.Host, r.Port)
 	}
 	for _, name := range RouteSecrets(r) {
 		if !named(v.spec.Secrets, name) {

@@ -55,9 +55,9 @@ func TestConstraints(t *testing.T) {
 		"zone == a":             `"zone" is not one of node.id`,
 		"node.labels. == a":     `"node.labels." is not one of`,
 		"node.os ==":            "no value after ==",
-		"node.labels.n >= many": "`>=` wants a number",
-		"node.os in linux":      "`in` wants a list in parentheses",
-		"node.os in ()":         "`in` wants values between its commas",
+		"node.labels.n >= many": "`>=` needs a number",
+		"node.os in linux":      "`in` needs a list in parentheses",
+		"node.os in ()":         "`in` needs values between its commas",
 		"node.os == a or ":      "expected `key == value`",
 	} {
 		if _, err := spec.ParseConstraint(text); err == nil || !strings.Contains(err.Error(), want) {
@@ -103,7 +103,7 @@ func TestValidate(t *testing.T) {
 		`replicas is -1, less than 0`: with(func(_ *api.StackSpec, w *api.ServiceSpec) {
 			w.Replicas = -1
 		}),
-		`a job policy goes with mode "job"`: with(func(_ *api.StackSpec, w *api.ServiceSpec) {
+		`mode "job" needs a job policy`: with(func(_ *api.StackSpec, w *api.ServiceSpec) {
 			w.Mode = "job"
 		}),
 		`has no task`: with(func(_ *api.StackSpec, w *api.ServiceSpec) {
@@ -142,7 +142,7 @@ func TestValidate(t *testing.T) {
 		`depends on "db", which is not in the stack`: with(func(_ *api.StackSpec, w *api.ServiceSpec) {
 			w.DependsOn = other("x", "db").DependsOn
 		}),
-		`service "web" refers to "shop/db" as if it were of another stack`: with(
+		`service "web" refers to "shop/db" as if it were in another stack`: with(
 			func(_ *api.StackSpec, w *api.ServiceSpec) { w.DependsOn = other("x", "shop/db").DependsOn }),
 		`service "web" refers to "infra/"`: with(func(_ *api.StackSpec, w *api.ServiceSpec) {
 			w.DependsOn = other("x", "infra/").DependsOn
@@ -150,13 +150,15 @@ func TestValidate(t *testing.T) {
 		`network "n" is external: only`: with(func(s *api.StackSpec, _ *api.ServiceSpec) {
 			s.Networks = []*api.NetworkSpec{{Name: "n", External: true, Shared: true}}
 		}),
-		`network "infra/n" is of another stack: add external = True`: with(func(s *api.StackSpec, _ *api.ServiceSpec) {
+		`network "infra/n" belongs to another stack: add external = True`: with(func(
+			s *api.StackSpec, _ *api.ServiceSpec,
+		) {
 			s.Networks = []*api.NetworkSpec{{Name: "infra/n"}}
 		}),
 		`network "infra/" is not of the form STACK/NETWORK`: with(func(s *api.StackSpec, _ *api.ServiceSpec) {
 			s.Networks = []*api.NetworkSpec{{Name: "infra/", External: true}}
 		}),
-		`network "shop/n" is of this stack: use network("n")`: with(func(s *api.StackSpec, _ *api.ServiceSpec) {
+		`network "shop/n" belongs to this stack: use network("n")`: with(func(s *api.StackSpec, _ *api.ServiceSpec) {
 			s.Networks = []*api.NetworkSpec{{Name: "shop/n", External: true}}
 		}),
 		`services wait for one another: web -> web`: with(func(_ *api.StackSpec, w *api.ServiceSpec) {
@@ -174,7 +176,7 @@ func TestValidate(t *testing.T) {
 			s.Services = append(s.Services, other("db"))
 			w.DependsOn = []*api.Dependency{{Service: "db", Condition: "up"}}
 		}),
-		`service "b" publishes port 80/tcp, which service "web" publishes already`: with(func(
+		`service "b" publishes port 80/tcp, which service "web" already publishes`: with(func(
 			s *api.StackSpec, w *api.ServiceSpec,
 		) {
 			b := other("b")
@@ -182,7 +184,7 @@ func TestValidate(t *testing.T) {
 			b.Ports = []*api.PortSpec{{Target: 1, Publish: 80}}
 			s.Services = append(s.Services, b)
 		}),
-		`service "c" publishes port 80/tcp, which service "b" publishes already`: with(func(
+		`service "c" publishes port 80/tcp, which service "b" already publishes`: with(func(
 			s *api.StackSpec, w *api.ServiceSpec,
 		) {
 			w.Ports = []*api.PortSpec{{Target: 1, Publish: 80, HostIp: "127.0.0.1"}}

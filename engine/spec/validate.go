@@ -124,7 +124,7 @@ func (v *validator) service(s *api.ServiceSpec) {
 	v.count(s, "replicas", s.Replicas)
 	v.count(s, "completions", s.Job.GetCompletions())
 	if (s.Mode == api.ModeJob) != (s.Job != nil) {
-		v.problem(s.Origin, "service %q: a job policy goes with mode \"job\" and only with it", s.Name)
+		v.problem(s.Origin, `service %q: mode "job" needs a job policy, and other modes can't have one`, s.Name)
 	}
 	if d := s.RescheduleAfter.AsDuration(); d < 0 {
 		v.problem(s.Origin, "service %q: reschedule_after is %s, less than 0", s.Name, d)
@@ -198,7 +198,7 @@ func (v *validator) service(s *api.ServiceSpec) {
 	v.jobs(s, "before", s.GetUpdate().GetBefore())
 	v.jobs(s, "after", s.GetUpdate().GetAfter())
 	if s.GetJob().GetOnDemand() && s.Job.Schedule != "" {
-		v.problem(s.Origin, "job %q has a schedule, but a rollout runs it: make two jobs of it", s.Name)
+		v.problem(s.Origin, "job %q has a schedule, but a rollout runs it: split it into two jobs", s.Name)
 	}
 }
 
@@ -241,7 +241,7 @@ func (v *validator) ports() {
 			for _, o := range taken[a] {
 				if p.HostIp == "" || o.ip == "" || p.HostIp == o.ip {
 					v.problem(firstOf(p.Origin, s.Origin),
-						"service %q publishes port %d/%s, which service %q publishes already",
+						"service %q publishes port %d/%s, which service %q already publishes",
 						s.Name, a.port, a.protocol, o.service)
 					break
 				}

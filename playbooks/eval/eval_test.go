@@ -156,7 +156,7 @@ b = service('b', image = 'x', command = [a.url(80)])`,
 		},
 		"same port": {
 			"stack('s', services = [service(n, image = 'x', ports = [port(80, publish = 80)]) for n in ['a', 'b']])",
-			"publishes already",
+			"already publishes",
 		},
 		"two volumes": {
 			`def web(n): return service(n, image = 'x', mounts = [mount(volume('v', driver = n), '/v')])

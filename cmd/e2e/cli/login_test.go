@@ -111,7 +111,7 @@ func TestLogin(t *testing.T) {
 	}
 
 	c.Orch("cluster", "login", "off")
-	if got := login("guest", guest); !strings.Contains(got, "nobody can log in to this cluster") {
+	if got := login("guest", guest); !strings.Contains(got, "login is not enabled for this cluster") {
 		t.Errorf("after it was switched off: %s", got)
 	}
 	c.Orch("down")

@@ -32,7 +32,7 @@ stack("shop", services = [db, every])`
 	f.kill("n2")
 	f.eventually("both tasks there are out of reach", func() bool {
 		out := f.on("n1", "ps") // it names the volume after reschedule_after
-		return strings.Count(out, "unreachable") == 2 && strings.Contains(out, "where volume")
+		return strings.Count(out, "unreachable") == 2 && strings.Contains(out, "which holds volume")
 	})
 	f.doctor("n1").Finds(`service shop/db: it has no ready task: node "n2" is down`)
 	f.start("n2")

@@ -105,8 +105,8 @@ func TestQuorumLost(t *testing.T) {
 	if n := len(e2e.Processes(f.word)); n != 3 {
 		t.Errorf("%d tasks run", n)
 	}
-	f.doctor("n1").Finds("no engine leads it", "orch cluster recover")
-	f.refused("n1", "the engine of this host isn't locked", "cluster", "unlock")
+	f.doctor("n1").Finds("it has no leader", "orch cluster recover")
+	f.refused("n1", "this host's engine isn't locked", "cluster", "unlock")
 	f.kill("n1")
 	f.refused("n1", "this host is node \"n1\" of cluster \"orch\", and its orch doesn't run", "run", "web.star")
 	f.refused("n1", "and its orch doesn't run", "down")
@@ -293,7 +293,7 @@ func TestRecover(t *testing.T) {
 		out, _ := f.try("n1", "cluster", "info")
 		return strings.Contains(out, "no leader")
 	})
-	f.doctor("n1").Finds("no engine leads it", "orch cluster recover")
+	f.doctor("n1").Finds("it has no leader", "orch cluster recover")
 	f.on("n1", "cluster", "recover", "--yes")
 	f.voters("n1", "n1")
 	f.up("n1", "n1", "n4")
@@ -329,7 +329,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if err := os.RemoveAll(f.home("n1")); err != nil {
 		t.Fatal(err)
 	}
-	f.refused("n1", "this is no backup of orch", "cluster", "restore", "web.star", "--name", "n1", "--advertise",
+	f.refused("n1", "this is not an orch backup", "cluster", "restore", "web.star", "--name", "n1", "--advertise",
 		f.address["n1"])
 	f.on("n1", "cluster", "restore", "b.orch", "--name", "n1", "--advertise", f.address["n1"])
 	f.up("n1", "n1", "n2")

@@ -42,7 +42,7 @@ stack("shop", services = [db])`
 
 	f.on("n2", "cluster", "leave", "--force")
 	f.eventually("it waits for its node", func() bool {
-		return strings.Contains(f.on("n1", "ps"), `node "n2", where volume "shop/data" is, is down`)
+		return strings.Contains(f.on("n1", "ps"), `node "n2", which holds volume "shop/data", is down`)
 	})
 	f.doctor("n1").Finds("service shop/db: it has no ready task", `node "n2"`)
 	f.refused("n1", held, "node", "rm", "n2")

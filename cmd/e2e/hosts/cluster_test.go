@@ -59,7 +59,7 @@ func TestClusterOnHosts(t *testing.T) {
 			if out, err := w.Write(lead); err == nil {
 				w.Errorf("the leader that was cut off accepted a write: %s", out)
 			}
-			w.Doctor(lead).Finds("no engine leads it")
+			w.Doctor(lead).Finds("it has no leader")
 			w.Doctor(rest[0]).Finds("node " + lead.Name + ": it has been down")
 			e2e.Must(w.T, lead.Heal())
 			w.Whole()
@@ -103,7 +103,7 @@ func TestClusterOnHosts(t *testing.T) {
 			if now := w.Containers("kept", w.Hosts...); !maps.Equal(now, kept) {
 				w.Errorf("containers were %v, and are %v", kept, now)
 			}
-			w.Doctor(rest[1]).Finds("no engine leads it", "orch cluster recover")
+			w.Doctor(rest[1]).Finds("it has no leader", "orch cluster recover")
 			w.Start(lead)
 			w.Start(rest[0])
 			w.Whole()

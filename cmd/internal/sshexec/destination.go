@@ -41,7 +41,7 @@ func ParseDestination(text string) (d Destination, err error) {
 	}
 	if d.Address == "" || strings.HasPrefix(d.Address, "-") || strings.ContainsAny(d.Address, " =/'\"$`;&|<>") ||
 		strings.HasPrefix(d.User, "-") {
-		return d, fmt.Errorf("%q: want [user@]host[:port]: a line starts with the host", text)
+		return d, fmt.Errorf("%q: want [user@]host[:port]: a line must start with the host", text)
 	}
 	return d, nil
 }

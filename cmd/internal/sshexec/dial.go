@@ -85,7 +85,7 @@ func (d *Dialer) advise(h Destination, t *target, err error) error {
 	for _, word := range append(d.flags(h), t.alias) {
 		try += " " + shellwords.Quote(word)
 	}
-	return fmt.Errorf("cannot reach %s by SSH: %w\n  try: %s", h.Address, err, try)
+	return fmt.Errorf("cannot reach %s over SSH: %w\n  try: %s", h.Address, err, try)
 }
 
 // flags returns the options of ssh that correspond to a destination.

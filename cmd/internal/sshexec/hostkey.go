@@ -90,18 +90,18 @@ func (v *verifier) check(_ string, remote net.Addr, key ssh.PublicKey) error {
 	case err == nil:
 	case knownhosts.IsHostKeyChanged(err):
 		name := shellwords.Quote(knownhosts.Normalize(v.name))
-		return &keyError{fmt.Sprintf("the host key of %s has CHANGED: it is now %s, and %s has another: "+
-			"somebody may intercept the connection; "+
-			"if the host was reinstalled, `ssh-keygen -R %s` removes the old key",
+		return &keyError{fmt.Sprintf("the host key of %s has CHANGED: it is now %s, but %s has a different one: "+
+			"someone may be intercepting the connection; if the host was reinstalled, `ssh-keygen -R %s` "+
+			"removes the old key",
 			v.t.address(), fingerprint, strings.Join(v.t.existing(), ", "), name)}
 	case knownhosts.IsHostUnknown(err) && (v.keys.acceptNew || v.t.acceptNew):
 		if err := v.add(key); err != nil {
 			return err
 		}
 	case knownhosts.IsHostUnknown(err):
-		return &keyError{fmt.Sprintf("the host key of %s is not known (%s): "+
-			"compare it with `ssh-keygen -lf /etc/ssh/ssh_host_%s_key.pub` on the host, "+
-			"then --accept-new, or hostkey=%s on its line",
+		return &keyError{fmt.Sprintf("the host key of %s is not known (%s): compare it with `ssh-keygen -lf "+
+			"/etc/ssh/ssh_host_%s_key.pub` on the host, then use --accept-new, or add hostkey=%s to its line "+
+			"in the inventory",
 			v.t.address(), fingerprint, kind(key), fingerprint)}
 	default:
 		return &keyError{err.Error()}
@@ -127,11 +127,11 @@ func (v *verifier) add(key ssh.PublicKey) error {
 	}
 	path := v.t.known[0]
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fmt.Errorf("cannot keep the host key: %w", err)
+		return fmt.Errorf("cannot save the host key: %w", err)
 	}
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return fmt.Errorf("cannot keep the host key: %w", err)
+		return fmt.Errorf("cannot save the host key: %w", err)
 	}
 	line := knownhosts.Line([]string{v.name}, key) + "\n"
 	if v.t.hashKnown {
@@ -145,7 +145,7 @@ func (v *verifier) add(key ssh.PublicKey) error {
 	}
 	_, err = f.WriteString(line)
 	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("cannot keep the host key in %s: %w", path, err)
+		return fmt.Errorf("cannot save the host key in %s: %w", path, err)
 	}
 	return nil
 }

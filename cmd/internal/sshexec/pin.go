@@ -29,8 +29,8 @@ func (e *pinError) Error() string {
 	for _, key := range e.seen {
 		keys = append(keys, fmt.Sprintf("%s (%s)", ssh.FingerprintSHA256(key), kind(key)))
 	}
-	return fmt.Sprintf("%s has the host key %s, and hostkey=%s pins another: "+
-		"somebody may intercept the connection; if the host was reinstalled, correct the inventory",
+	return fmt.Sprintf("%s has the host key %s, and hostkey=%s pins a different one: someone may be intercepting the "+
+		"connection; if the host was reinstalled, correct the inventory",
 		e.address, strings.Join(keys, " and "), e.pinned)
 }
 

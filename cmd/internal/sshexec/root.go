@@ -32,8 +32,8 @@ func Root(ctx context.Context, t Transport, user string, ask func() (string, err
 		return s, nil
 	}
 	if ask == nil {
-		return nil, fmt.Errorf("sudo of user %q wants a password (%w): "+
-			"give it with --ask-sudo-password or ORCH_SUDO_PASSWORD, or allow %s NOPASSWD in sudoers", user, err, user)
+		return nil, fmt.Errorf("sudo requires a password for user %q (%w): give it with --ask-sudo-password or "+
+			"ORCH_SUDO_PASSWORD, or allow %s NOPASSWD in sudoers", user, err, user)
 	}
 	if s.password, err = ask(); err != nil {
 		return nil, err
@@ -43,8 +43,8 @@ func Root(ctx context.Context, t Transport, user string, ask func() (string, err
 		if err == nil {
 			err = fmt.Errorf("it runs commands as user %s, not root", strings.TrimSpace(id))
 		}
-		return nil, fmt.Errorf("sudo refuses user %q: %w: "+
-			"is the password right, and may the user become root?", user, err)
+		return nil, fmt.Errorf(
+			"sudo refuses user %q: %w: check the password, and that the user may become root", user, err)
 	}
 	return s, nil
 }

@@ -87,7 +87,7 @@ func TestHostKeys(t *testing.T) {
 			unknown, changed = "Host key verification failed", "Host key verification failed"
 		}
 		refuses(t, d, s.host(key, ""), unknown)
-		refuses(t, d, s.host(key, "SHA256:"+strings.Repeat("a", 43)), "pins another")
+		refuses(t, d, s.host(key, "SHA256:"+strings.Repeat("a", 43)), "pins a different one")
 		if tr := answers(t, d, s.host(key, s.fingerprint())); tr.HostKey() != s.fingerprint() {
 			t.Errorf("fingerprint %q", tr.HostKey())
 		}
@@ -244,7 +244,7 @@ FAKE_ROOT=1 exec "$@"
 	if err := work(say("open sesame")); err != nil {
 		t.Errorf("with the password: %v", err)
 	}
-	if err := work(say("other")); err == nil || !strings.Contains(err.Error(), "is the password right") {
+	if err := work(say("other")); err == nil || !strings.Contains(err.Error(), "check the password") {
 		t.Errorf("with a wrong password: %v", err)
 	}
 	if err := work(nil); err == nil || !strings.Contains(err.Error(), "--ask-sudo-password") {

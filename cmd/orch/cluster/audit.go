@@ -21,7 +21,7 @@ const auditLook = time.Second
 func auditCommand() *cobra.Command {
 	output, follow, tail := "", false, uint32(0)
 	cmd := &cobra.Command{
-		Use: "audit", Short: "Show what operators did; -f follows", Args: cli.Exactly(),
+		Use: "audit", Short: "Show the audit log of operator actions", Args: cli.Exactly(),
 		Long: `Print who deployed, changed or removed what, and who ran commands in tasks or
 connected to their ports, oldest first. The cluster keeps the newest 10,000
 entries, also in its backups.

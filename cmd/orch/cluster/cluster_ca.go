@@ -31,7 +31,7 @@ themselves. Join tokens are revoked; contexts renew themselves.`,
 			return err
 		}
 		if detach {
-			return cli.Report(cmd, nil, "The CA is being rotated: `orch cluster info` shows the progress.")
+			return cli.Report(cmd, nil, "Rotating the CA: `orch cluster info` shows the progress.")
 		}
 		last := ""
 		err := cli.WaitUntil(cmd.Context(), 100*time.Millisecond, func() bool {
@@ -45,7 +45,7 @@ themselves. Join tokens are revoked; contexts renew themselves.`,
 			}
 			return r.Msg.Trust == api.TrustStable
 		})
-		return cli.Report(cmd, err, "The CA is rotated.")
+		return cli.Report(cmd, err, "Rotated the CA.")
 	})
 	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "don't wait; orch cluster info shows the progress")
 	return cmd

@@ -20,7 +20,7 @@ func onOrOff(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if args[0] != "on" && args[0] != "off" {
-		return cli.Exit(2, fmt.Sprintf("orch: autolock is on or off, not %q", args[0]))
+		return cli.Exit(2, fmt.Sprintf("orch: autolock must be on or off, not %q", args[0]))
 	}
 	return nil
 }
@@ -28,7 +28,7 @@ func onOrOff(cmd *cobra.Command, args []string) error {
 func clusterAutolock() *cobra.Command {
 	var rotate bool
 	cmd := &cobra.Command{
-		Use: "autolock on|off", Short: "Lock the engines' keys when they stop", Args: onOrOff,
+		Use: "autolock on|off", Short: "Require an unlock key when an engine starts", Args: onOrOff,
 		Long: `With autolock, an engine's disk holds the keys to its log and its certificate
 only in encrypted form: an engine that starts waits for ` + "`orch cluster unlock`" + `.
 Keep the unlock key that this command prints: without it, a stopped engine can't
@@ -68,9 +68,9 @@ func clusterUnlockKey() *cobra.Command {
 
 func clusterUnlock() *cobra.Command {
 	return &cobra.Command{
-		Use: "unlock", Short: "Unlock the engine of this host", Args: cli.Exactly(),
-		Long: `Unlock the engine of this host with the cluster's unlock key. Reads the key from
-the terminal or from standard input.`,
+		Use: "unlock", Short: "Unlock this host's engine", Args: cli.Exactly(),
+		Long: `Unlock this host's engine with the cluster's unlock key. Reads the key from the
+terminal or from standard input.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := clients.DataDir()
 			if err != nil {
@@ -82,7 +82,7 @@ the terminal or from standard input.`,
 				return err
 			}
 			if s.State != api.HostLocked {
-				return errors.New("the engine of this host isn't locked")
+				return errors.New("this host's engine isn't locked")
 			}
 			key, err := readSecretLine(cmd, "Unlock key: ")
 			if err != nil {

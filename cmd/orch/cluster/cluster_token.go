@@ -19,13 +19,13 @@ func clusterToken() *cobra.Command {
 	var rotate, quiet bool
 	valid := time.Hour
 	cmd := &cobra.Command{
-		Use: "token worker|engine", Short: "Create a token that hosts join with",
+		Use: "token worker|engine", Short: "Create a join token for new hosts",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cli.Exactly("a role: worker or engine")(cmd, args); err != nil {
 				return err
 			}
 			if api.ParseRole(args[0]) == "" {
-				return cli.Exit(2, fmt.Sprintf("orch: a token is for a worker or an engine, not for %q", args[0]))
+				return cli.Exit(2, fmt.Sprintf("orch: a token's role must be worker or engine, not %q", args[0]))
 			}
 			return nil
 		},

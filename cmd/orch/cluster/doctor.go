@@ -21,14 +21,14 @@ import (
 
 func clusterDoctor() *cobra.Command {
 	return &cobra.Command{
-		Use: "doctor", Short: "List what is wrong, and what to do about it", Args: cli.Exactly(),
+		Use: "doctor", Short: "Find problems in the cluster and suggest fixes", Args: cli.Exactly(),
 		Long: `Check engines, nodes, runtimes, ports, networks, certificates, volumes,
 releases, services, routes and webhooks, and print each problem with the next
-step. Exit code 1: problems were found. That is always so while a service has
-no ready task, or the cluster can't accept changes.
+step. Exits with 1 if there are any, which is always the case while a service
+has no ready task, or the cluster can't accept changes.
 
-` + "`orch network check`" + ` shows each connection between nodes, and
-` + "`orch route check`" + ` how clients reach host names.`,
+` + "`orch network check`" + ` shows each connection between nodes, and ` + "`orch route check`" + `
+how clients reach hostnames.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 			p := &clusterStatus{now: time.Now()}
 			if err := p.fetch(cmd, client); err != nil {
@@ -124,7 +124,7 @@ func (p *clusterStatus) examine() (all []finding) {
 	add := func(about, wrong, advice string) { all = append(all, finding{about, wrong, advice}) }
 	if p.info.Leader == "" {
 		examineOwnAddress(p.info.NodeId, add)
-		add("cluster", "no engine leads it: "+cmp.Or(p.info.Reason, "the reason isn't known"),
+		add("cluster", "it has no leader: "+cmp.Or(p.info.Reason, "the reason isn't known"),
 			"start the engines that are down; `orch cluster recover --help` if they are lost")
 	}
 	p.examineCommits(add)
@@ -201,7 +201,7 @@ func (p *clusterStatus) node(n *api.Node, add func(about, wrong, advice string))
 			"stop the other program there, or publish another port")
 	}
 	if until := f.GetCertificateUntil(); until != nil && until.AsTime().Before(p.now.Add(certificateLeft)) {
-		add(about, "its certificate ends at "+until.AsTime().Local().Format(time.DateTime)+" and wasn't renewed",
+		add(about, "its certificate expires at "+until.AsTime().Local().Format(time.DateTime)+" and wasn't renewed",
 			"on its host, run `journalctl -u orch`")
 	}
 }

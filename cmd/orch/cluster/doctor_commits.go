@@ -17,7 +17,7 @@ func (p *clusterStatus) examineCommits(add func(about, wrong, advice string)) {
 	}
 	advice := "check the leader's disk"
 	if len(p.info.Engines) > 1 {
-		advice = "a large release on a slow link passes by itself; otherwise check the engines' disks, and the " +
+		advice = "a large release on a slow link only needs time; otherwise check the engines' disks, and the " +
 			"bandwidth and MTU between them"
 	}
 	add("cluster", fmt.Sprintf("changes are waiting, and the leader has committed nothing for %s",

@@ -66,7 +66,7 @@ func TestDoctor(t *testing.T) {
 		t.Errorf("in a healthy cluster: %v", all)
 	}
 	for want, spoil := range map[string]func(*clusterStatus){
-		"cluster: no engine leads it: 2 of 3 are down": func(p *clusterStatus) {
+		"cluster: it has no leader: 2 of 3 are down": func(p *clusterStatus) {
 			p.info.Leader, p.info.Reason = "", "2 of 3 are down"
 		},
 		"engine b: it can't be reached": func(p *clusterStatus) { p.info.Engines[1].State = api.EngineUnreachable },
@@ -88,7 +88,7 @@ func TestDoctor(t *testing.T) {
 			p.nodes[0].Facts.Plane = &api.PlaneFacts{Closed: []*api.ClosedPort{{Port: 80, Why: "taken by nginx"}}}
 			p.network = []*api.Finding{{Node: "a", What: api.CheckPorts}}
 		},
-		"node b: its certificate ends": func(p *clusterStatus) {
+		"node b: its certificate expires": func(p *clusterStatus) {
 			p.nodes[1].Facts.CertificateUntil = timestamppb.New(p.now.Add(time.Hour))
 		},
 		"nodes: they run different versions of orch: 1 on a, b, c; 2 on d": func(p *clusterStatus) {

@@ -28,22 +28,22 @@ type drainOptions struct {
 func nodeDrain() *cobra.Command {
 	o := &drainOptions{}
 	cmd := &cobra.Command{
-		Use: "drain NODE", Short: "Move a node's tasks to other nodes and schedule no new ones",
+		Use: "drain NODE", Short: "Move tasks off a node, except tasks pinned by volumes",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if o.maxStop.Duration != nil && !o.volumes {
 				return cli.Exit(2, "orch: --max-stop needs --volumes")
 			}
 			return cli.Exactly("a node")(cmd, args)
 		},
-		Long: `Drain a node: each of its tasks is first replaced on another node, then stopped
-once the new task is ready, even if it is the only replica. --wait shows the
-remaining tasks and returns when there are none. ` + "`orch node activate`" + ` makes the
-node schedulable again.
+		Long: `Drain a node: no new tasks are scheduled to it, and each task that can move is
+first replaced on another node, then stopped once the new task is ready, even if
+it is the only replica. --wait shows the remaining tasks and returns when there
+are none. ` + "`orch node activate`" + ` makes the node schedulable again.
 
-Tasks stay where their volumes are. --volumes moves the node's volumes and their
-tasks to other nodes, one after the other, as ` + "`orch volume move`" + ` does. If it is
-interrupted, run it again to continue. Without it, orch names the volumes that
-hold up the drain, and --wait fails at once.`,
+Tasks with volumes on the node stay there by default. --volumes moves the node's
+volumes and their tasks to other nodes, one after the other, as
+` + "`orch volume move`" + ` does. If it is interrupted, run it again to continue. Without
+it, orch names the volumes that hold up the drain, and --wait fails at once.`,
 		Example: "  orch node drain n1 --wait\n  orch node drain n1 --volumes --wait",
 		RunE:    clients.WithCluster(o.drain),
 	}
@@ -151,7 +151,7 @@ func rebalanceCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rebalance [STACK]", Short: "Spread tasks evenly over the nodes", Args: cli.UpTo(1),
 		Long: `Move tasks from full nodes to empty ones, for example after a node has come
-back. Each task is first replaced, then stopped, one of a service at a time.
+back. Each task is first replaced, then stopped, one task per service at a time.
 Tasks with local volumes don't move. orch never rebalances by itself.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {

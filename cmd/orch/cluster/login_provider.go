@@ -65,7 +65,7 @@ func (l *providerLogin) finish(
 	}
 	token, ok := t.Extra("id_token").(string)
 	if !ok {
-		return nil, errors.New("the provider has sent no ID token: it has to support OpenID Connect")
+		return nil, errors.New("the provider sent no ID token: it has to support OpenID Connect")
 	}
 	request := &api.LoginRequest{IdToken: token, AccessToken: t.AccessToken, Csr: l.csr}
 	r, err := cluster.Login(ctx, connect.NewRequest(request))

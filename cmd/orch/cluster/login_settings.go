@@ -21,7 +21,7 @@ import (
 
 func clusterLogin() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "login", Short: "Let operators log in with the accounts of your company",
+		Use: "login", Short: "Configure single sign-on for operators",
 		Long: `Operators can log in through an OpenID Connect provider instead of using
 certificates that an admin creates for each. Register orch there as a native
 (public) client. The manual's docs/login.md has a recipe for Okta, Entra ID,
@@ -40,7 +40,7 @@ type loginFlags struct {
 
 func (f *loginFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.issuer, "issuer", "", "`URL` of the provider")
-	flags.StringVar(&f.clientID, "client-id", "", "`id` by which the provider knows this cluster")
+	flags.StringVar(&f.clientID, "client-id", "", "client `id` of this cluster at the provider")
 	flags.StringVar(&f.clientSecret, "client-secret", "",
 		"OAuth client `secret`, if the provider requires one; all operators can read it")
 	flags.StringVar(&f.redirect, "redirect-uri", login.DefaultRedirect, "`URI` registered at the provider")
@@ -72,10 +72,11 @@ func (f *loginFlags) settings() (*api.LoginSettings, error) {
 func loginSet() *cobra.Command {
 	var flags loginFlags
 	cmd := &cobra.Command{
-		Use: "set", Short: "Choose the provider, and the roles of its groups", Args: cli.Exactly(),
-		Long: `Choose the provider, and the roles of its groups. The first role that matches an
-operator applies, so list the most powerful first. GROUP is a group, a verified
-email address, or a pattern of either; stacks after a colon limit the role.
+		Use: "set", Short: "Set the login provider and map its groups to roles", Args: cli.Exactly(),
+		Long: `Set the login provider and map its groups to roles. The first role that matches
+an operator applies, so list the most powerful first. GROUP is a group, a
+verified email address, or a pattern of either; stacks after a colon limit the
+role.
 
 The provider redirects the browser to a free port on the operator's machine.
 If it requires a fixed port, as Okta does, choose one with --redirect-uri.`,
@@ -88,7 +89,7 @@ If it requires a fixed port, as Okta does, choose one with --redirect-uri.`,
 			return err
 		}
 		_, err = client.SetLogin(cmd.Context(), connect.NewRequest(&api.SetLoginRequest{Settings: s}))
-		return cli.Report(cmd, err, "Operators can log in: give them the file of `orch cluster login file`.")
+		return cli.Report(cmd, err, "Operators can log in: give them the file that `orch cluster login file` writes.")
 	})
 	flags.add(cmd.Flags())
 	return cmd
@@ -97,8 +98,8 @@ If it requires a fixed port, as Okta does, choose one with --redirect-uri.`,
 func loginFile() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
-		Use: "file", Short: "Write the file with which operators log in", Args: cli.Exactly(),
-		Long: `Write the file with which operators log in: ` + "`orch login FILE`" + `. It has the
+		Use: "file", Short: "Write the file that operators need to log in", Args: cli.Exactly(),
+		Long: `Write the file that operators need to log in: ` + "`orch login FILE`" + `. It has the
 cluster's addresses and CA certificate, the provider's URL, the client id and,
 if one is set, the OAuth client secret. The file alone gives no access to the
 cluster.`,
@@ -109,7 +110,7 @@ cluster.`,
 			return err
 		}
 		if r.Msg.Settings == nil {
-			return cli.Exit(1, "orch: nobody can log in yet: `orch cluster login set` allows it")
+			return cli.Exit(1, "orch: login is not enabled: `orch cluster login set` enables it")
 		}
 		r.Msg.Settings.Roles = nil // others needn't know them
 		info, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(r.Msg)
@@ -138,12 +139,12 @@ cluster.`,
 
 func loginOff() *cobra.Command {
 	return &cobra.Command{
-		Use: "off", Short: "Let nobody log in any more", Args: cli.Exactly(),
-		Long: `Let nobody log in any more. Operators who are logged in stay until their time is
-over; ` + "`orch operator rm`" + ` revokes their access immediately.`,
+		Use: "off", Short: "Disable login through the provider", Args: cli.Exactly(),
+		Long: `Disable login. Operators who are logged in keep access until their login
+expires; ` + "`orch operator rm`" + ` revokes their access immediately.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 			_, err := client.SetLogin(cmd.Context(), connect.NewRequest(&api.SetLoginRequest{}))
-			return cli.Report(cmd, err, "Nobody can log in any more.")
+			return cli.Report(cmd, err, "Login is disabled.")
 		}),
 	}
 }

@@ -69,7 +69,7 @@ func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role 
 		return state == ""
 	})
 	if err != nil {
-		return fmt.Errorf("node %q does not get its role: %s", n.Name, why)
+		return fmt.Errorf("node %q did not take on its new role: %s", n.Name, why)
 	}
 	return nil
 }
@@ -77,9 +77,9 @@ func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role 
 func nodeLabel() *cobra.Command {
 	return &cobra.Command{
 		Use: "label NODE KEY=VALUE... KEY-...", Short: "Set or remove labels of a node", Args: cli.AtLeastOne("a node"),
-		Long: `Set labels, which services select nodes by (node.labels.disk == "ssd"). KEY-
-removes a label. Tasks that may no longer run on the node are first replaced on
-others, then stopped.
+		Long: `Set the labels that services use to select nodes (node.labels.disk == "ssd").
+KEY- removes a label. Tasks that may no longer run on the node are first
+replaced on others, then stopped.
 
 The label mesh-relay=yes lets a node forward packets between nodes behind
 different NATs. It needs UDP port 4748 and can't read the packets.`,
@@ -140,7 +140,7 @@ needed if its host joins again with the data.`,
 					failed = append(failed, err)
 					continue
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "Node %s is removed.\n", name)
+				fmt.Fprintf(cmd.OutOrStdout(), "Removed node %s.\n", name)
 			}
 			return errors.Join(failed...)
 		}),

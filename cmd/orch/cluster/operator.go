@@ -34,7 +34,7 @@ func operatorAdd() *cobra.Command {
 	var stacks []string
 	valid := ca.OperatorLife
 	cmd := &cobra.Command{
-		Use: "add NAME", Short: "Create an operator and the context to connect with", Args: cli.Exactly("a name"),
+		Use: "add NAME", Short: "Create an operator and a context file for them", Args: cli.Exactly("a name"),
 		Long: `Create an operator and write a context to a file, for the operator to add with
 ` + "`orch context import`" + `. Roles: view can read everything except secret values;
 deploy can also change stacks and secrets; admin can do everything. With
@@ -44,7 +44,7 @@ revokes it.
 
 For a program other than orch, such as Prometheus, --pem writes the key and the
 certificates to files instead. They can read metrics until ` + "`orch operator rm`" + `,
-also after the certificate has expired.`,
+even after the certificate has expired.`,
 		Example: `  orch operator add ci --role deploy --stack 'shop-*' --out ci.json
   orch operator add prometheus --pem /etc/prometheus/orch`,
 	}
@@ -73,8 +73,8 @@ also after the certificate has expired.`,
 		}
 		if dir != "" {
 			err := writePEM(dir, r.Msg, key)
-			return cli.Report(cmd, err, "Wrote ca.pem, cert.pem and key.pem to %s for operator %s (%s); "+
-				"the name in the certificates of engines is %s", dir, args[0], role, ca.ServerName)
+			return cli.Report(cmd, err, "Wrote ca.pem, cert.pem and key.pem to %s for operator %s (%s); the server "+
+				"name in engine certificates is %s", dir, args[0], role, ca.ServerName)
 		}
 		c, err := clients.NewContext(r.Msg, key)
 		if err != nil {
@@ -144,6 +144,6 @@ func operatorRm() *cobra.Command {
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			request := &api.DeleteOperatorRequest{Name: args[0]}
 			_, err := client.DeleteOperator(cmd.Context(), connect.NewRequest(request))
-			return cli.Report(cmd, err, "Operator %s is removed and has no access anymore.", args[0])
+			return cli.Report(cmd, err, "Removed operator %s and revoked its access.", args[0])
 		})}
 }

@@ -39,10 +39,10 @@ stack(%[1]q, services = [service(
 
 func clusterUI() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ui", Short: "Serve the cluster's page to all operators",
-		Long: `Serve the page of ` + "`orch ui`" + ` by HTTPS under a host name. Operators log in with
-their account (` + "`orch cluster login`" + `) or a one-time link, and have their own
-rights there.`,
+		Use: "ui", Short: "Serve the web UI to all operators",
+		Long: `Serve the web UI (see ` + "`orch ui`" + `) over HTTPS at a hostname. Operators log in with
+their account (` + "`orch cluster login`" + `) or a one-time link, and act with their own
+permissions.`,
 	}
 	cmd.AddCommand(uiOn(), uiLink(), uiOff(), uiServe())
 	return cmd
@@ -51,8 +51,8 @@ rights there.`,
 func uiOn() *cobra.Command {
 	route, port := &api.RouteSpec{Path: "/"}, uint16(0)
 	cmd := &cobra.Command{
-		Use: "on HOST", Short: "Serve the page under a host name", Args: cli.Exactly("a host name"),
-		Long: `Deploy the page as the stack ` + uiStack + `, with a route that every node serves.
+		Use: "on HOST", Short: "Serve the web UI at a hostname", Args: cli.Exactly("a hostname"),
+		Long: "Deploy the web UI as the stack " + uiStack + `, with a route that every node serves.
 Run this again after the provider or the addresses of the engines have changed.`,
 		Example: "  orch cluster ui on orch.example.com",
 	}
@@ -61,7 +61,7 @@ Run this again after the provider or the addresses of the engines have changed.`
 			return cli.Exit(2, fmt.Sprintf("orch: --tls %s: want acme or internal", route.Tls))
 		}
 		if strings.ContainsAny(route.Host, ":/*") {
-			return cli.Exit(2, fmt.Sprintf("orch: %q is not a host name such as orch.example.com", args[0]))
+			return cli.Exit(2, fmt.Sprintf("orch: %q is not a hostname such as orch.example.com", args[0]))
 		}
 		login, err := client.GetLogin(cmd.Context(), connect.NewRequest(&api.GetLoginRequest{}))
 		if err != nil {
@@ -83,7 +83,7 @@ Run this again after the provider or the addresses of the engines have changed.`
 			return err
 		}
 		text := fmt.Sprintf(uiPlaybook, uiStack, port, address, info, route.Host, route.Tls)
-		return cli.Report(cmd, deploy.Generated(cmd, uiStack, text), "The page is at %s; %s", address, next)
+		return cli.Report(cmd, deploy.Generated(cmd, uiStack, text), "The web UI is at %s; %s", address, next)
 	})
 	cmd.Flags().StringVar(&route.Tls, "tls", api.TLSAcme, "`source` of the certificate: acme or internal")
 	cmd.Flags().Uint16Var(&port, "port", 4750, "`port` on 127.0.0.1 of the engine that runs it")
@@ -92,10 +92,10 @@ Run this again after the provider or the addresses of the engines have changed.`
 
 func uiLink() *cobra.Command {
 	return &cobra.Command{
-		Use: "link [OPERATOR]", Short: "Print a one-time link to the page", Args: cli.UpTo(1),
-		Long: `Print a link that logs one browser in, with your rights or, by an admin, those
-of another operator. It has to be opened within 10 minutes, and the login lasts
-for 12 hours.`,
+		Use: "link [OPERATOR]", Short: "Print a one-time login link for the web UI", Args: cli.UpTo(1),
+		Long: `Print a link that logs one browser in, with your permissions. An admin can
+create one for another operator. The link has to be opened within 10 minutes,
+and the login lasts for 12 hours.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			address, err := uiAddress(cmd, client)
 			if err != nil {
@@ -122,19 +122,19 @@ func uiAddress(cmd *cobra.Command, client clients.Cluster) (string, error) {
 			return strings.TrimSuffix(st.Services[0].Urls[0], "/"), nil
 		}
 	}
-	return "", errors.New("the cluster doesn't serve its page: `orch cluster ui on HOST` starts that")
+	return "", errors.New("the web UI is off: `orch cluster ui on HOST` turns it on")
 }
 
 func uiOff() *cobra.Command {
 	return &cobra.Command{
-		Use: "off", Short: "Stop serving the page, and log all browsers out", Args: cli.Exactly(),
+		Use: "off", Short: "Stop serving the web UI and log out all browsers", Args: cli.Exactly(),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 			request := &api.SetStackRequest{Name: uiStack, Action: api.StackRemove}
 			_, err := client.SetStack(cmd.Context(), connect.NewRequest(request))
 			if connect.CodeOf(err) == connect.CodeNotFound {
 				err = nil
 			}
-			return cli.Report(cmd, err, "The cluster doesn't serve its page any more.")
+			return cli.Report(cmd, err, "The web UI is off.")
 		}),
 	}
 }

@@ -20,11 +20,11 @@ import (
 
 func uiServe() *cobra.Command {
 	return &cobra.Command{
-		Use: "serve PORT URL", Short: "Serve the page, as the task of its stack", Hidden: true,
-		Args: cli.Exactly("a port", "the page's URL"),
+		Use: "serve PORT URL", Short: "Serve the web UI as a task of its stack", Hidden: true,
+		Args: cli.Exactly("a port", "the web UI's URL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := dropRoot(); err != nil {
-				return fmt.Errorf("cannot give up root: %w", err)
+				return fmt.Errorf("cannot drop root privileges: %w", err)
 			}
 			info, err := (&clients.Context{Login: []byte(os.Getenv("ORCH_LOGIN"))}).ParseLogin()
 			if err != nil {
@@ -36,7 +36,7 @@ func uiServe() *cobra.Command {
 			}
 			l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", args[0]))
 			if err != nil {
-				return fmt.Errorf("cannot serve the page: %w; choose another --port", err)
+				return fmt.Errorf("cannot serve the web UI: %w; choose another --port", err)
 			}
 			p := pageLogins{cluster, info.Settings, args[1]}
 			logins := web.Logins{Link: p.byLink, LinkCommand: "orch cluster ui link", HTTPS: true}

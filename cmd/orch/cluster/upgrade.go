@@ -11,7 +11,7 @@ func upgradeCommand() *cobra.Command {
 	f := &bootstrapFlags{}
 	cmd := &cobra.Command{
 		Use:   "upgrade HOSTS.TXT",
-		Short: "Upgrade a cluster's hosts to this binary; tasks keep running",
+		Short: "Upgrade the cluster's hosts without restarting tasks",
 		Long: `Upload this binary to the hosts of a running cluster (see ` + "`orch bootstrap`" + `) and
 restart orch on them: workers in batches, then engines one by one, the leader
 last. Tasks keep running. Each host must be up again, and each engine must have

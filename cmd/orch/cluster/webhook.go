@@ -22,11 +22,11 @@ import (
 
 func webhookCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "webhook", Short: "Send events to chats and other programs", Args: cobra.ArbitraryArgs,
+		Use: "webhook", Short: "Send events to chat services and other programs", Args: cobra.ArbitraryArgs,
 		Long: `Webhooks are URLs that the cluster calls when something happens: a release is
 rolled back, a rollout waits for promotion, a job fails, a node is down.
 
-Events arrive in order. A delivery that fails is repeated for an hour;
+Events arrive in order. A failed delivery is retried for an hour;
 ` + "`orch webhook ls`" + ` shows the newest error.`,
 	}
 	cmd.AddCommand(webhookAdd(), webhookLs(), webhookTest(), webhookRm())
@@ -41,16 +41,17 @@ func webhookAdd() *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use: "add NAME URL", Short: "Add a webhook, or replace one", Args: cli.Exactly("a name", "a URL"),
-		Long: `Send events by POST requests to a URL; - reads it from standard input, since it
-may contain a token. Slack and Discord are recognized by their URLs; Mattermost
-needs --format slack. Other URLs get JSON with the fields type, time, cluster,
-stack, service, task, node, volume, message and text.
+		Long: `Send events to a URL as POST requests. Use - to read the URL from standard
+input, since it may contain a token. Slack and Discord are recognized by their
+URLs; Mattermost needs --format slack. Other URLs get JSON with the fields type,
+time, cluster, stack, service, task, node, volume, message and text.
 
-With --format otlp, the URL is that of an OpenTelemetry collector, such as
-http://collector:4318/v1/traces. It gets each release that has ended as a trace,
+With --format otlp, the URL points to an OpenTelemetry collector, such as
+http://collector:4318/v1/traces. It receives each finished release as a trace,
 with a span for each step of its rollouts.
 
-With job:STACK/JOB for the URL, that job runs with the text as last argument.
+With job:STACK/JOB for the URL, that job runs with the event's text as its last
+argument.
 
 Without --on, these events are sent:` + events,
 		Example: "  orch webhook add ops https://hooks.slack.com/services/...\n" +
@@ -77,7 +78,7 @@ Without --on, these events are sent:` + events,
 	cmd.Flags().StringArrayVar(&r.On, "on", nil, "`type` of events, such as node.down or 'release.*'; may be repeated")
 	cmd.Flags().StringVar(&r.Stack, "stack", "", "only events of this `stack`")
 	cmd.Flags().StringVar(&r.Template, "template", "", "`text` with fields, such as '{stack}: {message}'")
-	cmd.Flags().StringVar(&r.Format, "format", "", "json, slack, discord or otlp; default: by the URL")
+	cmd.Flags().StringVar(&r.Format, "format", "", "json, slack, discord or otlp; default: detected from the URL")
 	return cmd
 }
 
@@ -112,7 +113,7 @@ func webhookLs() *cobra.Command {
 
 func webhookTest() *cobra.Command {
 	return &cobra.Command{
-		Use: "test NAME", Short: "Send a test event, and say whether it was accepted", Args: cli.Exactly("a webhook"),
+		Use: "test NAME", Short: "Send a test event to a webhook", Args: cli.Exactly("a webhook"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			_, err := client.TestWebhook(cmd.Context(), connect.NewRequest(&api.TestWebhookRequest{Name: args[0]}))
 			if err == nil {

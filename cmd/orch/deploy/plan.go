@@ -31,11 +31,12 @@ both are simulated on a copy of the cluster. Without a cluster, everything is
 new.
 
 --out saves the plan. ` + "`orch run --plan FILE`" + ` deploys exactly this plan, or
-refuses if there is a newer release or the rollouts would take other steps by
-then.
+refuses if there is a newer release or the rollouts would take different steps
+by then.
 
-Exit code 0: no changes. 3: there are changes. 1: there are changes, but a
-rollout would fail, or services of other stacks need what is removed.`,
+Exits with 0 if there are no changes and with 3 if there are. Exits with 1 if a
+rollout would fail, or if services in other stacks need something that would be
+removed.`,
 		Args: cli.Exactly("a playbook"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cli.CheckOutput(output, "text", "json"); err != nil {

@@ -89,7 +89,7 @@ func readPlan(path string) (f *planFile, p *api.Plan, b *api.Bundle, err error) 
 		return nil, nil, nil, invalid(err.Error())
 	}
 	if _, err := in.Token(); !errors.Is(err, io.EOF) {
-		return nil, nil, nil, invalid("there is more after its end")
+		return nil, nil, nil, invalid("there is unexpected data after its end")
 	}
 	if f.Format != planFormat {
 		return nil, nil, nil, invalid(fmt.Sprintf("format %d", f.Format))
@@ -130,7 +130,7 @@ func (o *runOptions) planRequest(
 		return nil, cli.Exit(1, fmt.Sprintf("orch: the playbook isn't the one that the plan in %s was made from; "+
 			"leave it out to run the plan, or plan again", o.plan))
 	case r.ParamsJSON != p.ParamsJson:
-		return nil, cli.Exit(1, fmt.Sprintf("orch: the plan in %s was made with other parameters: %s, not %s; "+
+		return nil, cli.Exit(1, fmt.Sprintf("orch: the plan in %s was made with different parameters: %s, not %s; "+
 			"leave the playbook out to run the plan, or plan again",
 			o.plan, render.OrNone(p.ParamsJson), render.OrNone(r.ParamsJSON)))
 	}

@@ -31,7 +31,7 @@ func ServiceCreate() *cobra.Command {
 		Long: `Create a service from the flags of ` + "`docker service create`" + `, and wait until it
 runs. orch writes a playbook for it and deploys that; --print prints it instead.
 A service NAME is in a stack of the same name: ` + "`orch ps NAME`" + `. Later,
-` + "`orch service update`" + ` changes it, or save the playbook with --print and go on
+` + "`orch service update`" + ` changes it, or save the playbook with --print and continue
 with ` + "`orch run`" + `.`,
 		Example: `  orch service create --name web --replicas 3 -p 8080:80 nginx:1.30
   orch service create --name web --print nginx:1.30 > web.star`,
@@ -39,7 +39,7 @@ with ` + "`orch run`" + `.`,
 	}
 	f.add(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&name, "name", "", "`name` of the service, or STACK/SERVICE (default: that of the image)")
+	flags.StringVar(&name, "name", "", "`name` of the service, or STACK/SERVICE (default: the image's name)")
 	flags.StringVar(&mode, "mode", "replicated", "replicated, or global: one task on each node")
 	flags.Uint32Var(&replicas, "replicas", 1, "`number` of tasks")
 	flags.StringVar(&parallelism, "update-parallelism", "", "`number` of tasks that an update replaces at once")
@@ -146,8 +146,8 @@ func unusedStack(ctx context.Context, stack, service string) error {
 	}
 	for _, s := range r.Msg.Stacks {
 		if s.Stack == stack {
-			return fmt.Errorf("there is a stack %s already: `orch service update` changes its services, and "+
-				"`orch stack playbook %s` prints its playbook, to which you can add %s", stack, stack, service)
+			return fmt.Errorf("stack %s already exists: `orch service update` changes its services, and `orch stack "+
+				"playbook %s` prints its playbook, to which you can add %s", stack, stack, service)
 		}
 	}
 	return nil

@@ -26,22 +26,22 @@ type serviceFlags struct {
 func (f *serviceFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.SetInterspersed(false) // what follows the image is its command
-	flags.StringArrayVarP(&f.env, "env", "e", nil, "set a `variable`, NAME=VALUE; NAME alone: as it is in this shell")
+	flags.StringArrayVarP(&f.env, "env", "e", nil, "set a `variable`, NAME=VALUE; NAME alone copies it from this shell")
 	flags.StringArrayVar(&f.envFiles, "env-file", nil, "read variables from this `file`")
 	flags.StringArrayVarP(&f.publish, "publish", "p", nil, "publish a `port` on all nodes: 8080:80, or 53:53/udp")
 	flags.StringArrayVar(&f.mounts, "mount", nil,
 		"mount a volume or a folder: `type=volume,source=data,target=/data`")
-	flags.StringArrayVarP(&f.volumes, "volume", "v", nil, "the same, in short: `data:/data`, or /srv/www:/www:ro")
-	flags.StringArrayVar(&f.constraints, "constraint", nil, "run only on nodes with this: `node.labels.disk==ssd`")
+	flags.StringArrayVarP(&f.volumes, "volume", "v", nil, "short form of --mount: `data:/data`, or /srv/www:/www:ro")
+	flags.StringArrayVar(&f.constraints, "constraint", nil, "run only on nodes that match: `node.labels.disk==ssd`")
 	flags.StringArrayVar(&f.networks, "network", nil,
-		"join a `network`: one of another stack, STACK/NETWORK, or of Docker")
-	flags.StringArrayVar(&f.secrets, "secret", nil, "mount a `secret` of `orch secret create`")
+		"join a `network`: another stack's (STACK/NETWORK) or a Docker network")
+	flags.StringArrayVar(&f.secrets, "secret", nil, "mount a `secret` created with `orch secret create`")
 	flags.StringArrayVar(&f.configs, "config", nil,
 		"mount a copy of a file: `source=nginx.conf,target=/etc/nginx/nginx.conf`")
 	flags.StringArrayVarP(&f.labels, "label", "l", nil, "set a `label`, NAME=VALUE")
 	flags.StringArrayVar(&f.capAdd, "cap-add", nil, "add a Linux `capability`")
 	flags.StringArrayVar(&f.capDrop, "cap-drop", nil, "drop a Linux `capability`")
-	flags.StringVar(&f.hostname, "hostname", "", "`name` of the container's host")
+	flags.StringVar(&f.hostname, "hostname", "", "host `name` of the container")
 	flags.StringVarP(&f.user, "user", "u", "", "`user` to run as, UID or name, and :GROUP")
 	flags.StringVarP(&f.workdir, "workdir", "w", "", "`folder` to run in")
 	flags.StringVar(&f.entrypoint, "entrypoint", "", "`command` that replaces the image's entrypoint")
@@ -50,7 +50,7 @@ func (f *serviceFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.reserveCPU, "reserve-cpu", "", "`number` of CPUs to reserve per task")
 	flags.StringVar(&f.reserveMemory, "reserve-memory", "", "`bytes` of memory to reserve per task")
 	flags.BoolVar(&f.readOnly, "read-only", false, "mount the image read-only")
-	flags.BoolVar(&f.init, "init", false, "run an init process in the container, which reaps others")
+	flags.BoolVar(&f.init, "init", false, "run an init process in the container, which reaps zombie processes")
 }
 
 // object is a part of a Compose project.

@@ -59,11 +59,11 @@ func (b *Builder) Scale(ctx context.Context, id string, replicas int32, also map
 		case svc == nil || svc.Removed:
 			return nil, &Missing{"service", id}
 		case svc.Stack != stack:
-			return nil, invalid("service %q isn't of stack %q: scale it by itself", id, stack)
+			return nil, invalid("service %q isn't in stack %q: scale it separately", id, stack)
 		case svc.Spec.GetMode() != api.ModeReplicated:
 			return nil, invalid("service %q is %s: only replicated services can be scaled", id, svc.Spec.GetMode())
 		case n < 0:
-			return nil, invalid("%d replicas are less than none", n)
+			return nil, invalid("cannot scale to %d replicas: the count must be 0 or more", n)
 		}
 	}
 	return b.amend(ctx, id, func(d *Draft, _ *api.ServiceSpec) (*api.Phrase, error) {
@@ -152,7 +152,7 @@ func (b *Builder) RemoveService(ctx context.Context, id string, force bool) (*Dr
 		return other.Name == svc.Name
 	})
 	if len(needed) > 0 {
-		return nil, invalid("service %q stays: %s depends on it", svc.Id, strings.Join(needed, ", "))
+		return nil, invalid("cannot remove service %q: %s depends on it", svc.Id, strings.Join(needed, ", "))
 	}
 	if _, err := b.complete(ctx, d); err != nil {
 		return nil, err

@@ -32,8 +32,8 @@ func earlier(v state.View, stack string) (uint64, error) {
 			return origin(v, r), nil
 		}
 	}
-	return refuse("stack %q has no release before %d that ended well and declares something else: "+
-		"there is nothing to roll back to", stack, until)
+	return refuse("stack %q has no release before %d that succeeded and differs from it: there is nothing "+
+		"to roll back to", stack, until)
 }
 
 // origin returns the number of the release that r repeats, following repeats of repeats.

@@ -26,7 +26,8 @@ func earlierService(v state.View, id string) (*api.Release, error) {
 		}
 	}
 	return nil, refusal(Blocked, fmt.Errorf(
-		"no release before %d that ended well declares another %s: there is nothing to roll back to", until, id))
+		"no release before %d that succeeded has a different version of %s: there is nothing to "+
+			"roll back to", until, id))
 }
 
 // serviceOrigin returns the number of the release that introduced what r declares for a service.

@@ -32,8 +32,8 @@ func clashes(svc *api.ServiceSpec, other *api.Service) (problems []error) {
 		for _, ours := range svc.Ports {
 			if samePort(ours, theirs) {
 				problems = append(problems, spec.Problem{Origin: ours.Origin, Text: fmt.Sprintf(
-					"service %q publishes port %d, which service %q of stack %q publishes already: "+
-						"publish another one, for instance by a param of the playbook",
+					"service %q publishes port %d, which service %q of stack %q already publishes: choose another "+
+						"port, for example with a playbook param",
 					svc.Name, ours.Publish, other.Name, other.Stack)})
 			}
 		}
@@ -42,7 +42,7 @@ func clashes(svc *api.ServiceSpec, other *api.Service) (problems []error) {
 		for _, ours := range svc.Routes {
 			if clash := spec.RouteClash(ours, theirs); clash != "" {
 				problems = append(problems, spec.Problem{Origin: ours.Origin, Text: fmt.Sprintf(
-					"service %q takes the requests for %s, which service %q of stack %q takes already",
+					"service %q has a route for %s, which service %q of stack %q already serves",
 					svc.Name, clash, other.Name, other.Stack)})
 			}
 		}

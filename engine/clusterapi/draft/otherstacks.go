@@ -59,7 +59,7 @@ func (all declarations) lacks(from string, r spec.Reference) string {
 		}
 		return fmt.Sprintf("stack %q has no service %q; it has %s", stack, name, strings.Join(names, ", "))
 	case r.Condition == api.ConditionDone && !isJob:
-		return "only a job can be done, and it is a service: use ready"
+		return "done() only applies to jobs, and it is a service: use ready()"
 	case r.Condition != "" && to.GetJob().GetOnDemand():
 		return "it is a job that runs only when a rollout runs it"
 	case r.Condition == "" && isJob:
@@ -80,7 +80,7 @@ func (all declarations) apart(from string, r spec.Reference) string {
 	port := func(p *api.PortSpec) bool { return p.Target == r.Port }
 	declared := r.Port == 0 || slices.ContainsFunc(b.Ports, port)
 	if (!container || b.Task.GetRuntime() != api.RuntimeDocker) && !declared {
-		return fmt.Sprintf("processes are reached, and reach others, only by declared ports: give %q ports = [%d]",
+		return fmt.Sprintf("processes can only connect to and from declared ports: give %q ports = [%d]",
 			r.To, r.Port)
 	}
 	if !container && b.Task.GetRuntime() != api.RuntimeDocker {

@@ -67,7 +67,7 @@ func (b *Builder) refuseHopeless(ctx context.Context, d *Draft) error {
 	}
 	if why := hopeless(plan); why != "" {
 		return refusal(Blocked, fmt.Errorf(
-			"nothing was changed: %s: `orch plan` shows it, --force deploys all the same", why))
+			"nothing was changed: %s: `orch plan` shows it, --force deploys it anyway", why))
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) er
 		}
 		if plan.Hash != want {
 			return refusal(Stale, fmt.Errorf(
-				"what would be done to stack %q is no longer what the plan says: %s; plan again",
+				"the plan for stack %q is out of date: %s; plan again",
 				d.Release.Stack, stale(req, plan)))
 		}
 	}

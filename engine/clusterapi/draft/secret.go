@@ -42,7 +42,7 @@ func (b *Builder) secrets(v state.View, d *Draft) error {
 				"secret %q has no value yet: %s where `orch run` runs", sec.Name, missing(sec.Source))})
 		case sec.External || sec.Generate == 0:
 			return refusal(Blocked, spec.Problem{Origin: sec.Origin, Text: fmt.Sprintf(
-				"secret %q has no value yet: make it with `orch secret create %s FILE`", sec.Name, sec.Name)})
+				"secret %q has no value yet: create it with `orch secret create %s FILE`", sec.Name, sec.Name)})
 		default:
 			var err error
 			if value, err = b.Generate(stack.Name, sec); err != nil {

@@ -182,7 +182,7 @@ func TestRefusals(t *testing.T) {
 			"", "no node fits: 2 nodes lack cpus (need 1.5), 1 node lacks memory (need 1.5 GiB)",
 		},
 		{[]*api.Node{down, node("a", 1<<20, 1<<40)}, "d", "", `node "d" is down`},
-		{[]*api.Node{drained}, "r", `its volume "data"`, `node "r", where its volume "data" is, is drained`},
+		{[]*api.Node{drained}, "r", `its volume "data"`, `node "r", which holds its volume "data", is drained`},
 		{[]*api.Node{broken}, "", "", `no node fits: 1 node can't use runtime "docker" (a | b)`},
 		{[]*api.Node{drained}, "gone", "", "its node is gone"},
 	} {

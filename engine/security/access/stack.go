@@ -25,7 +25,7 @@ func CheckRole(role string, stacks []string) error {
 	}
 	for _, pattern := range stacks {
 		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
-			return fmt.Errorf("%q is no pattern of stacks, such as shop-*", pattern)
+			return fmt.Errorf("invalid stack pattern %q: use a name or a pattern such as shop-*", pattern)
 		}
 	}
 	return nil

@@ -40,7 +40,7 @@ func Check(s *api.LoginSettings) error {
 	}
 	for _, r := range s.Roles {
 		if _, err := path.Match(r.Group, ""); err != nil || r.Group == "" {
-			return fmt.Errorf("%q is no pattern of groups, such as dev-*", r.Group)
+			return fmt.Errorf("invalid group pattern %q: use a name or a pattern such as dev-*", r.Group)
 		}
 		if err := access.CheckRole(r.Role, r.Stacks); err != nil {
 			return fmt.Errorf("group %s: %w", r.Group, err)

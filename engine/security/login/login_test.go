@@ -25,12 +25,12 @@ func TestCheck(t *testing.T) {
 		{func(s *api.LoginSettings) { s.Issuer = "accounts" }, `"accounts" is not the URL of a provider`},
 		{func(s *api.LoginSettings) { s.Issuer = "http://accounts.example.com" }, "is not the URL of a provider"},
 		{func(s *api.LoginSettings) { s.Valid = durationpb.New(-1) }, "more than 0s"},
-		{func(s *api.LoginSettings) { s.Roles[0].Stacks = []string{"["} }, `"[" is no pattern of stacks`},
+		{func(s *api.LoginSettings) { s.Roles[0].Stacks = []string{"["} }, `invalid stack pattern "["`},
 		{func(s *api.LoginSettings) { s.ClientId = "" }, "the client id is missing"},
 		{func(s *api.LoginSettings) { s.Roles = nil }, "nobody has a role"},
 		{func(s *api.LoginSettings) { s.Redirect = "http://example.com:80/x" }, "is not a redirect URI"},
 		{func(s *api.LoginSettings) { s.Redirect = "http://localhost:8000" }, "is not a redirect URI"},
-		{func(s *api.LoginSettings) { s.Roles[0].Group = "[" }, `"[" is no pattern`},
+		{func(s *api.LoginSettings) { s.Roles[0].Group = "[" }, `invalid group pattern "["`},
 		{func(s *api.LoginSettings) { s.Roles[0].Role = "root" }, `not "root"`},
 	} {
 		s := good()

@@ -26,7 +26,7 @@ func And(list, next *api.Phrase) *api.Phrase {
 var (
 	Draining    = with0("draining", "draining: no new connections, finishing in-flight ones")
 	NetworkFull = with2[string, string]("network_full", "network %q has no free address left in %s")
-	VolumeInUse = with2[string, string]("volume_in_use", "waits until %s has stopped, which has its volume %q")
+	VolumeInUse = with2[string, string]("volume_in_use", "waits until %s has stopped using its volume %q")
 
 	RestartsSoon  = with0("restarts_soon", "restarts in a moment")
 	RestartsAfter = with1[uint32]("restarts_after_failures", "restarts after %s failures in a row")
@@ -35,17 +35,17 @@ var (
 
 	AwaitsTurn      = with1[uint64]("awaits_turn_in_release", "waits for its turn in release %s")
 	AwaitsTurnAfter = with2[uint64, string]("awaits_turn_after", "waits for its turn in release %s, after %s")
-	TurnSkipped     = with2[uint64, *api.Phrase]("skipped_in_release", "release %s did not come to it: %s")
-	TurnMissed      = with2[uint64, string]("release_ended_before_turn", "release %s is %s before its turn")
+	TurnSkipped     = with2[uint64, *api.Phrase]("skipped_in_release", "release %s skipped it: %s")
+	TurnMissed      = with2[uint64, string]("release_ended_before_turn", "release %s ended (%s) before its turn")
 
 	AwaitsAnchorTask = with1[string]("awaits_task_of", "waits until %s has a task")
 	AwaitsAnchorNode = with1[string]("awaits_node_of", "waits until %s has a node")
 	StaysWithVolume  = with2[string, *api.Phrase]("stays_with_volume", "%[2]s, but its volume %[1]q is here")
 	AwaitsNode       = with1[string]("awaits_node", "node %q is down")
-	AwaitsVolumeNode = with2[string, string]("awaits_node_of_volume", "node %q, where its volume %q is, is down")
+	AwaitsVolumeNode = with2[string, string]("awaits_node_of_volume", "node %q, which holds its volume %q, is down")
 
-	StopsLater         = with0("stops_later", "it stops once others of its service are ready again")
-	LeavesLater        = with0("leaves_later", "it leaves once others of its service are ready again")
+	StopsLater         = with0("stops_later", "it stops once the service's other tasks are ready again")
+	LeavesLater        = with0("leaves_later", "it moves once the service's other tasks are ready again")
 	MinAvailable       = with2[string, *api.Phrase]("min_available", "%[2]s (min_available is %[1]s)")
 	MaxSurge           = with1[string]("max_surge", "its successor waits: max_surge is %s")
 	SuccessorWaits     = with1[*api.Phrase]("successor_waits", "its successor %s")
@@ -81,13 +81,13 @@ var (
 	StackStopped    = with0("stack_stopped", "the stack was stopped")
 	SlotUnwanted    = with0("slot_unwanted", "its slot is no longer wanted")
 	NeverPlaced     = with0("superseded_before_placement", "superseded before it had a node")
-	NeverNeeded     = with0("superseded_before_use", "a newer version came before it was needed")
+	NeverNeeded     = with0("superseded_before_use", "superseded before it was needed")
 	ReplacedBy      = with1[string]("replaced_by", "replaced by %s")
 	MakesRoom       = with0("makes_room", "makes room for the next version")
-	ServesAgain     = with1[string]("predecessor_serves_again", "%s serves again")
-	RunsOn          = with1[string]("predecessor_runs_on", "%s runs on")
+	ServesAgain     = with1[string]("predecessor_serves_again", "%s is serving again")
+	RunsOn          = with1[string]("predecessor_runs_on", "%s keeps running")
 	RunEnded        = with0("run_ended", "its run has ended")
-	NewerRun        = with0("newer_run", "a newer run began")
+	NewerRun        = with0("newer_run", "a newer run started")
 	NodeRemoved     = with0("node_removed", "its node was removed")
 	NodeDown        = with1[string]("node_down", "node %s is down")
 	NodeDrained     = with1[string]("node_drained", "node %q is drained")
@@ -97,8 +97,10 @@ var (
 	AnchorElsewhere = with2[string, string]("anchor_elsewhere", "%s is on node %q")
 
 	InDomain       = with2[string, *api.Phrase]("in_domain", "%s of %s")
-	FewerOfService = with4[string, int, string, int]("fewer_of_service", "node %q has %s of %q, its own %s")
-	FewerTasks     = with3[string, int, int]("fewer_tasks", "node %q has %s tasks in all, its own %s")
+	FewerOfService = with4[string, int, string, int]("fewer_of_service",
+		"node %q has %s of %q, and its current node has %s")
+	FewerTasks = with3[string, int, int]("fewer_tasks",
+		"node %q has %s tasks in total, and its current node has %s")
 )
 
 // VolumeAbandoned is the note of a task that starts without its slot's data.
@@ -109,7 +111,7 @@ var (
 	CancelledBy       = with1[string]("cancelled_by", "cancelled by %s")
 	ReplacedByRunOf   = with1[string]("replaced_by_run_of", "replaced by a run that %s started")
 	ReplacedByNextRun = with0("replaced_by_next_run", "replaced by the next run")
-	NewerVersion      = with0("newer_version", "a newer version came")
+	NewerVersion      = with0("newer_version", "a newer version replaced it")
 	TimedOut          = with1[time.Duration]("timed_out", "it took longer than its timeout of %s")
 	StartedTooLate    = with1[time.Duration]("starting_deadline_missed", "it could not start within %s")
 	AttemptFailed     = with0("attempt_failed", "1 attempt failed")
@@ -120,7 +122,7 @@ var (
 
 // Why a rollout, one of its ops, a release or one of its steps has ended or is rolled back.
 var (
-	NewerRelease      = with0("newer_release", "a newer release came")
+	NewerRelease      = with0("newer_release", "a newer release replaced it")
 	DeclaredAgain     = with0("declared_again", "the service was declared again")
 	NeverStarted      = with1[uint64]("never_started", "it never started: release %s failed")
 	PausedBy          = with1[string]("paused_by", "paused by %s")

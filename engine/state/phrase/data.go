@@ -18,8 +18,8 @@ var (
 		"volume %[1]q was on node %[2]q, which was removed: join that host again, "+
 			"or start on an empty one with `orch volume abandon %[1]s --node %[2]s`")
 	VolumeOnDownNode = with2[string, string]("awaits_volume_on_down_node",
-		"node %[2]q, where volume %[1]q is, is down: bring it back, "+
-			"or start on an empty one with `orch volume abandon %[1]s --node %[2]s`")
+		"node %[2]q, which holds volume %[1]q, is down: bring it back, or start on an empty one with `orch volume "+
+			"abandon %[1]s --node %[2]s`")
 	VolumeUnowned = with2[string, string]("awaits_adoption",
 		"node %[2]q has a volume %[1]q that no cluster owns: use it with `orch volume adopt %[1]s --node %[2]s`, "+
 			"or set it aside with `orch volume abandon %[1]s --node %[2]s`")

@@ -16,7 +16,8 @@ var (
 	PinnedGone   = with1[*api.Phrase]("pinned_to_removed_node",
 		"%s is on a node that was removed; `orch node rm --abandon-volumes` lets it start on an empty one")
 	NodeRefuses       = with2[string, *api.Phrase]("node_does_not_fit", "node %q %s")
-	PinnedNodeRefuses = with3[string, *api.Phrase, *api.Phrase]("pinned_node_does_not_fit", "node %q, where %s is, %s")
+	PinnedNodeRefuses = with3[string, *api.Phrase, *api.Phrase]("pinned_node_does_not_fit",
+		"node %q, which holds %s, %s")
 )
 
 // Why a node doesn't fit. Each follows a node or, in its second form, a number of nodes: "2 nodes lack memory".

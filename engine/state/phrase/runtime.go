@@ -4,7 +4,7 @@ package phrase
 var (
 	OnNode             = with2[string, string]("on_node", "on node %q, %s")
 	UnobservedWithData = with3[string, string, string]("unobserved_with_volume",
-		"on node %[1]q, where its volume %[2]q is, %[3]s")
+		"on node %[1]q, which holds its volume %[2]q, %[3]s")
 	UnobservedSingle = with3[string, string, string]("unobserved_may_still_run",
 		"%[2]s may still run on node %[1]q, so no other task starts; %[3]s")
 )

@@ -8,5 +8,6 @@ var (
 	TrashSetAside     = with0("trash_set_aside", "not adopted; orch leaves it as it is")
 	TrashReplaced     = with2[uint64, string]("trash_replaced", "replaced by generation %s on node %q")
 	TrashFound        = with0("trash_found", "found on its node while another copy is in use")
-	TrashInterrupted  = with1[string]("trash_interrupted", "written by a %s that the restored cluster saw no end of")
+	TrashInterrupted  = with1[string]("trash_interrupted",
+		"written by a %s that hadn't finished when the backup was taken")
 )

@@ -17,7 +17,7 @@ var LostWithNode = with1[string]("lost_with_node",
 
 // StoppedTooLate is why a run fails whose task started while it was being moved off a node with an unusable runtime.
 var StoppedTooLate = with1[string]("stopped_too_late",
-	"%s started just as it was to leave its node, and was stopped, so it is unknown how much of its work is done")
+	"%s started just as it was about to leave its node, and was stopped, so it is unknown how much of its work is done")
 
 // IsNoNodeFits reports whether p is a result of NoNodeFits.
 func IsNoNodeFits(p *api.Phrase) bool { return p.GetCode() == noNodeFits }

@@ -40,7 +40,7 @@ func Read(r io.Reader) (Header, *state.State, error) {
 	line, err := in.ReadSlice('\n') // a header fits into the buffer, and another file is not read whole
 	h := Header{}
 	if err != nil || json.Unmarshal(line, &h) != nil || h.Format == 0 {
-		return h, nil, fmt.Errorf("this is no backup of orch")
+		return h, nil, fmt.Errorf("this is not an orch backup")
 	}
 	if err := h.Format.Check(); err != nil {
 		return h, nil, fmt.Errorf("the backup has format %d and was written by orch %s: %w", h.Format, h.Version, err)
