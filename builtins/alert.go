@@ -93,7 +93,7 @@ func Verdict(f *starlark.Function, result starlark.Value) (*api.Op, error) {
 	case result == starlark.True:
 		text = f.Name() + " returns True"
 	case !isText:
-		return nil, fmt.Errorf("%s must return a text, a bool or None, not %s", f.Name(), show(result))
+		return nil, fmt.Errorf("%s must return a string, a bool or None, not %s", f.Name(), show(result))
 	}
 	return &api.Op{Kind: api.OpFail, Reason: strings.ToValidUTF8(text, "?")}, nil
 }

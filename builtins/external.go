@@ -68,7 +68,7 @@ var externalMethods = []*Func{
 func (c *call) joined() *api.NetworkSpec {
 	n := &api.NetworkSpec{Name: c.str("name"), External: true, Origin: c.origin()}
 	if !c.bool("external") {
-		c.errorf("name", "%q is of another stack: add external = True to join it", n.Name)
+		c.errorf("name", "%q belongs to another stack: add external = True to join it", n.Name)
 	}
 	for _, p := range []string{"shared", "encrypted", "internal", "subnet", "labels"} {
 		if c.has(p) {

@@ -14,7 +14,8 @@ var recipientKind = Kind{Name: "secret or job", Stub: "secret_ | job_", read: fu
 	if v.Type() == "secret" || v.Type() == "job" {
 		return v, nil
 	}
-	return nil, wrongHint("a secret or a job", v, `a URL has a token: use secret("chat", from_env = "CHAT_URL")`)
+	return nil, wrongHint("a secret or a job", v,
+		"the URL may contain a token: use secret(\"chat\", from_env = \"CHAT_URL\")")
 }}
 
 var notifyFunc = &Func{
@@ -47,7 +48,7 @@ var notifyFunc = &Func{
 			n.Name = to.name
 		case *Service:
 			if n.Name, n.Job = to.spec.Name, true; n.Format != "" {
-				c.errorf("format", "a job gets a text: leave format out")
+				c.errorf("format", "a job receives plain text: leave out format")
 			}
 			if to.spec.GetJob().GetSchedule() != "" {
 				c.errorf("to", "job %q has a schedule: declare another one for events", n.Name)

@@ -31,7 +31,7 @@ func (c *call) limits(typ string) paramLimits {
 		l.keys = nil
 	}
 	if l.keys != nil && l.keys.types != nil && l.of != "" {
-		c.errorf("of", "keys has the types already: leave out one of the two")
+		c.errorf("of", "keys already has the types: leave out one of the two")
 	}
 	if typ == "list" || typ == "dict" {
 		typ = l.of

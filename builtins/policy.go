@@ -100,7 +100,7 @@ func dependencyFunc(condition, doc, example string) *Func {
 			if s := get[*Service](c, "of"); s != nil {
 				d.Service, v.of = s.spec.Name, s
 				if condition == "done" && !s.isJob() {
-					c.errorf("of", "only a job can be done, and %q is a service; use ready(%[1]s)", s.spec.Name)
+					c.errorf("of", "done() only applies to jobs, and %q is a service; use ready(%[1]s)", s.spec.Name)
 				}
 			} else if x := get[*Value](c, "of"); x != nil {
 				d.Service, v.of = x.name, x

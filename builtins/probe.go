@@ -80,7 +80,7 @@ func (c *call) bounds(p *api.Probe) {
 	switch {
 	case c.bad:
 	case p.Below == nil && p.Above == nil:
-		c.errorf("", "below or above is needed: which numbers are good?")
+		c.errorf("", "set below or above to define which values pass")
 	case p.Below != nil && p.Above != nil && *p.Above >= *p.Below:
 		c.errorf("above", "no number is above %v and below %v", *p.Above, *p.Below)
 	}

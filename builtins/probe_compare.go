@@ -48,6 +48,6 @@ var compareFunc = probeFunc(&Func{
 		}
 	}
 	if len(p.Margins) == 0 && !c.bad {
-		c.errorf("", "error_rate, p50, p90 or p99 is needed: what should be compared?")
+		c.errorf("", "set at least one of error_rate, p50, p90 and p99 to compare")
 	}
 })

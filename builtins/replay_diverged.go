@@ -45,7 +45,7 @@ func (p *Replay) Returned(f *starlark.Function) error {
 	case was != nil:
 		return p.diverged(nil, was)
 	case last == "succeed" || last == "fail":
-		return fmt.Errorf("strategy %s has ended with r.%s() before: nothing is left to do", f.Name(), last)
+		return fmt.Errorf("strategy %s already ended with r.%s(): nothing is left to do", f.Name(), last)
 	}
 	return fmt.Errorf("strategy %s returned without a result: every path must end with r.succeed() or r.fail()",
 		f.Name())

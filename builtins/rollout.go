@@ -197,8 +197,8 @@ func (c *call) rolloutOf(name string, s *api.ServiceSpec) *api.RolloutPolicy {
 	}
 	if part, err := spec.Amount(r.MaxSurge, 100); r.MaxSurge != "" && err == nil && part == 0 {
 		if r.Order == api.OrderStartFirst {
-			c.errorf(name, "max_surge = %s leaves no room for a new task beside the old one, "+
-				`as order = "start-first" wants: use "stop-first", or allow 1`, r.MaxSurge)
+			c.errorf(name, "max_surge = %s leaves no room for a new task beside the old one, which order = "+
+				"\"start-first\" requires: use \"stop-first\", or allow 1", r.MaxSurge)
 		}
 		order = "stop-first"
 	}

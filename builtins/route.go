@@ -141,7 +141,7 @@ var routeFunc = &Func{
 		}
 		if clean := path.Clean("/" + r.Path); strings.TrimSuffix(r.Path, "/") != strings.TrimSuffix(clean, "/") ||
 			strings.ContainsAny(r.Path, "?#% ") {
-			c.errorf("path", `path must be such as "/shop", not %q`, r.Path)
+			c.errorf("path", `path must look like "/shop", not %q`, r.Path)
 		} else {
 			r.Path = clean
 		}
@@ -256,10 +256,10 @@ func (c *call) routes(ports []*api.PortSpec) (all []*api.RouteSpec) {
 		case v.port != "":
 			c.errorf("routes", "routes[%d]: the service has no port named %q", i, v.port)
 		case len(streams) == 0:
-			c.errorf("routes", "routes[%d] leads to no port: add the one that the program listens on, as in "+
-				"ports = [8080]", i)
+			c.errorf("routes",
+				"routes[%d] has no target port: add the one that the program listens on, as in ports = [8080]", i)
 		default:
-			c.errorf("routes", "routes[%d]: which of the service's ports? Add port = %d to route()", i,
+			c.errorf("routes", "routes[%d]: the service has several ports: add port = %d to route()", i,
 				streams[0].Target)
 		}
 	}

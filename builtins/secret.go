@@ -91,7 +91,7 @@ web = service("web", image = "app:2", env = {"DATABASE_URL": "postgres://app:%s@
 		if c.str("encrypted") != "" {
 			s.Source = &api.SecretSource{Encrypted: c.encryptedFile()}
 		} else if c.str("key") != "" {
-			c.errorf("key", "key names a value in a file of SOPS: add encrypted = FILE")
+			c.errorf("key", "key names a value in a SOPS file: add encrypted = FILE")
 		}
 		ref := c.fileRef(s.Name, c.filePath("/run/secrets/"+s.Name))
 		ref.DefaultMode = !c.has("mode")
@@ -112,11 +112,11 @@ func (c *call) encryptedFile() *api.EncryptedFile {
 	switch {
 	case !ok:
 	case age && f.Key != "":
-		c.errorf("key", "%s is a file of age, which has one value: leave key out", f.Path)
+		c.errorf("key", "%s is an age file, which has one value: leave key out", f.Path)
 	case !age && !strings.Contains(text, "ENC[AES256_GCM,"): // before the cluster gets it
 		c.errorf("encrypted", "%s is not encrypted with age or SOPS; `orch secret recipient --help` shows how", f.Path)
 	case !age && f.Key == "":
-		c.errorf("encrypted", `%s is a file of SOPS: name a value in it, as in key = "db.password"`, f.Path)
+		c.errorf("encrypted", `%s is a SOPS file: name a value in it, as in key = "db.password"`, f.Path)
 	}
 	return f
 }

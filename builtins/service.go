@@ -247,7 +247,7 @@ func (c *call) jobPart(s *api.ServiceSpec) {
 		}
 	}
 	if c.has("on_demand") && s.Job.OnDemand && s.Job.Schedule != "" {
-		c.errorf("on_demand", "on_demand: a job with a schedule runs by it; leave out one of the two")
+		c.errorf("on_demand", "on_demand: a job with a schedule runs on that schedule; leave out one of the two")
 	}
 }
 

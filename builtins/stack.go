@@ -271,8 +271,8 @@ func (b *stackBuilder) urls(s *Service, origin, where, text string) {
 			b.report(origin, "service %q: %s uses the address of %q, which is not in the stack",
 				s.spec.Name, where, u.Service)
 		case target.spec.Task.Runtime != s.spec.Task.Runtime && !slices.ContainsFunc(target.spec.Ports, declared):
-			b.report(origin, "service %q runs with runtime %q and reaches %q, which runs with %q, "+
-				"only by ports that it declares (%s): give %q ports = [%d]",
+			b.report(origin, "service %q runs with runtime %q and reaches %q, which runs with %q, only through ports "+
+				"that it declares (%s): give %q ports = [%d]",
 				s.spec.Name, s.spec.Task.Runtime, u.Service, target.spec.Task.Runtime, where, u.Service, u.Port)
 		}
 	}

@@ -78,8 +78,8 @@ var mountFunc = &Func{
 			vol = v
 		case starlark.String:
 			if !validObjectName(string(v)) {
-				c.errorf("volume", "volume name %q: use letters, digits, '.', '_' and '-' "+
-					"(a path of the host is bind(path, target))", string(v))
+				c.errorf("volume", "volume name %q: use letters, digits, '.', '_' and '-' (for a host path, use "+
+					"bind(path, target))", string(v))
 			}
 			c.steadyName("volume", string(v))
 			vol = c.made("volume", string(v), &api.VolumeSpec{

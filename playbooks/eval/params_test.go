@@ -43,7 +43,7 @@ func TestParamDeclarations(t *testing.T) {
 		`param("x", default = {}, keys = {"a": "number"})`:          `param: keys["a"] must be "string" or "int" or`,
 		`param("x", default = 1, keys = ["a"])`:                     `param: keys are for a dict; the type is int`,
 		`param("x", default = {"a": 1}, keys = {"a": "string"})`:    `default key "a": want a string, not 1 (int)`,
-		`param("x", default = {}, keys = {"a": "int"}, of = "int")`: `param: keys has the types already`,
+		`param("x", default = {}, keys = {"a": "int"}, of = "int")`: `param: keys already has the types`,
 	} {
 		_, err := evalJSON(t, text+"\nstack('s')", "")
 		if err == nil || !strings.Contains(err.Error(), want) {

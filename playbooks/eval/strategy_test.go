@@ -453,7 +453,7 @@ func TestDivergence(t *testing.T) {
 		}
 	}
 	_, err := (&Strategies{}).Next(before.q)
-	if err == nil || !strings.Contains(err.Error(), "strategy f has ended with r.succeed() before") {
+	if err == nil || !strings.Contains(err.Error(), "strategy f already ended with r.succeed()") {
 		t.Errorf("after the end: %v", err)
 	}
 }

@@ -77,7 +77,7 @@ func parseHost(text string) (string, error) {
 	if host, _, err := net.SplitHostPort(text); err == nil {
 		return "", fmt.Errorf("a node's ports can't be changed: use %q without a port", host)
 	}
-	return "", fmt.Errorf("%q is neither an IP address nor a host name", text)
+	return "", fmt.Errorf("%q is neither an IP address nor a hostname", text)
 }
 
 func clusterReconnect() *cobra.Command {

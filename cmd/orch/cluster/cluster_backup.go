@@ -65,8 +65,8 @@ func clusterRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore FILE", Short: "Restore a cluster from a backup onto this host",
 		Args: cli.Exactly("a file that `orch cluster backup` wrote"),
-		Long: `Restore the cluster of a backup, with this host as its only engine. Workers
-reconnect by themselves, with their tasks, if this host has the address of an
+		Long: `Restore a cluster from a backup, with this host as its only engine. Workers
+reconnect automatically and keep their tasks if this host has the address of an
 engine that they know. Other engines have to leave
 (` + "`orch cluster leave --force`" + `) and join again.
 
@@ -87,8 +87,8 @@ What is in the trash stays there until ` + "`orch volume purge`" + ` deletes it.
 			if err != nil || o.foreground {
 				return err
 			}
-			return cli.Report(cmd, nil, "The cluster of %s is restored, with node %q at %s as its engine.\n"+
-				"A backup has no data of volumes: `orch cluster doctor` lists those that are missing.",
+			return cli.Report(cmd, nil, "The cluster of %s is restored, with node %q at %s as its engine.\nA backup "+
+				"doesn't contain volume data: `orch cluster doctor` lists the volumes that are missing.",
 				args[0], o.name, o.advertise)
 		},
 	}
@@ -100,7 +100,7 @@ func clusterRecover() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "recover", Short: "Force a one-engine cluster after losing quorum", Args: cli.Exactly(),
-		Long: `Make this host's engine the only one of the cluster, after a majority of the
+		Long: `Make this host's engine the only one in the cluster, after a majority of the
 engines is lost for good and the cluster can't be changed anymore. The state
 that this engine has is kept; changes that only lost engines had are lost. The
 other engines are removed: each has to leave (` + "`orch cluster leave --force`" + ` on

@@ -24,8 +24,8 @@ func clusterLeave() *cobra.Command {
 		Long: `Stop this host's tasks and remove the host from its cluster. Other nodes replace
 its tasks: run ` + "`orch node drain NODE --volumes --wait`" + ` first, to avoid a gap and
 to move its volumes. Refused if the engines would lose their majority, or if the
-host still has data in volumes, even of services that don't run. --force on the
-last engine loses the cluster's stacks, releases and secrets for good.`,
+host still has data in volumes, even for services that aren't running. --force
+on the last engine loses the cluster's stacks, releases and secrets for good.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := clients.DataDir()
 			if err != nil {
@@ -73,9 +73,9 @@ func (o *leaveOptions) leave(cmd *cobra.Command) error {
 			return errors.New("this host is in no cluster")
 		}
 		if !o.force {
-			return fmt.Errorf("orch doesn't run on this host: start it (`orch agent`) to leave in order, "+
-				"or use --force, which forgets cluster %q and leaves its tasks running, without their "+
-				"published ports and networks", m.ClusterName)
+			return fmt.Errorf("orch doesn't run on this host: start it (`orch agent`) to leave gracefully, or use "+
+				"--force, which forgets cluster %q and leaves its tasks running, without their published "+
+				"ports and networks", m.ClusterName)
 		}
 		f, err := datadir.Open(dir)
 		if err != nil {

@@ -19,18 +19,19 @@ import (
 func contextCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "context", Short: "Manage the contexts that select a cluster",
-		Long: `A context holds what you connect to a cluster with: the addresses of its engines
-and your certificate, or the ssh address of an engine's host. ` + "`orch bootstrap`" + `
-saves one for you; an admin creates one for others with ` + "`orch operator add`" + `.
-Every command accepts --context NAME, or $ORCH_CONTEXT; the name may also be
-ssh://[user@]host. The context "local" is the cluster of this machine.`,
+		Long: `A context holds what you need to connect to a cluster: the addresses of its
+engines and your certificate, or the ssh address of an engine's host.
+` + "`orch bootstrap`" + ` saves one for you; an admin creates one for others with
+` + "`orch operator add`" + `. Every command accepts --context NAME, or $ORCH_CONTEXT; the
+name may also be ssh://[user@]host. The context "local" is the cluster of this
+machine.`,
 	}
 	cmd.AddCommand(contextLs(), contextUse(), contextAdd(), contextImport(), contextRm())
 	return cmd
 }
 
 func contextLs() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List contexts; * marks the one in use", Args: cli.Exactly()}
+	cmd := &cobra.Command{Use: "ls", Short: "List contexts and mark the current one with *", Args: cli.Exactly()}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		names, err := clients.ContextNames()
 		if err != nil {
@@ -84,12 +85,12 @@ func contextUse() *cobra.Command {
 
 func contextAdd() *cobra.Command {
 	return &cobra.Command{
-		Use: "add NAME ssh://[USER@]HOST[:PORT]", Short: "Add a context that reaches an engine's host by ssh",
+		Use: "add NAME ssh://[USER@]HOST[:PORT]", Short: "Add a context that reaches an engine's host over SSH",
 		Args: cli.Exactly("a name", "where to reach it: ssh://[user@]host[:port]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !strings.HasPrefix(args[1], "ssh://") {
-				return cli.Exit(2, fmt.Sprintf("orch: %q: want ssh://[user@]host[:port]; "+
-					"`orch context import` adds a file of `orch operator add`", args[1]))
+				return cli.Exit(2, fmt.Sprintf("orch: %q: want ssh://[user@]host[:port]; `orch context import` adds "+
+					"a file that `orch operator add` wrote", args[1]))
 			}
 			return saveContext(cmd, args[0], &clients.Context{SSH: args[1]})
 		},

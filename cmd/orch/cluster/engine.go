@@ -16,10 +16,11 @@ func engineCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "engine",
 		Short: "Run a one-host cluster in the foreground, without deploying",
-		Long: `Run an engine and an agent on this machine until a signal. If this machine is in
-no cluster, it becomes a cluster of one. Tasks keep running when this command
-ends and are adopted, not restarted, when it starts again, so it can be
-supervised and upgraded like any other daemon. It logs to standard error.`,
+		Long: `Run an engine and an agent on this machine until it is stopped by a signal. If
+this machine is in no cluster, it becomes a cluster of one. Tasks keep running
+when this command ends and are adopted, not restarted, when it starts again, so
+it can be supervised and upgraded like any other daemon. It logs to standard
+error.`,
 		Args: cli.Exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			host, err := local.Launch(cmd.Context(), local.Options{Listen: listen, Log: os.Stderr})
@@ -46,10 +47,10 @@ func agentCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "agent",
 		Short: "Run this host's engine or worker in the foreground",
-		Long: `Run this host's agent and, if the host is an engine, its engine until a signal.
-The host must have joined (` + "`orch join`" + `) or created (` + "`orch cluster init`" + `) a
-cluster; both start this command in the background, and so do unit files. Tasks
-keep running when it ends. It logs to standard error.`,
+		Long: `Run this host's agent and, if the host is an engine, its engine until it is
+stopped by a signal. The host must have joined (` + "`orch join`" + `) or created
+(` + "`orch cluster init`" + `) a cluster; both start this command in the background, and
+so do unit files. Tasks keep running when it ends. It logs to standard error.`,
 		Args: cli.Exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := useHome(dir); err != nil {

@@ -27,7 +27,7 @@ import (
 func hostCommand() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
-		Use: "host", Short: "Commands for other programs that manage this host", Hidden: true,
+		Use: "host", Short: "Manage this host from other programs", Hidden: true,
 		PersistentPreRunE: func(*cobra.Command, []string) error { return useHome(dir) },
 	}
 	cmd.PersistentFlags().StringVar(&dir, "dir", "", "data `folder` of this host (default $ORCH_HOME)")

@@ -30,7 +30,7 @@ type hostOptions struct {
 
 func (o *hostOptions) flags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&o.name, "name", "", "`name` of this node (default its host name)")
+	flags.StringVar(&o.name, "name", "", "`name` of this node (default its hostname)")
 	flags.StringVar(&o.advertise, "advertise", "",
 		"`HOST[:PORT]` where other hosts reach this one (default its address, port "+defaultPort+")")
 	flags.StringVar(&o.listen, "listen", "",

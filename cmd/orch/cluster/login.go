@@ -69,7 +69,7 @@ login of the context in use.`,
 		return cli.Report(cmd, err, "You are logged in to %s; your role is %s. Commands use the context %s.",
 			info.ClusterName, creds.Role, name)
 	}
-	cmd.Flags().StringVar(&name, "name", "", "`name` of the context (default: that of the cluster)")
+	cmd.Flags().StringVar(&name, "name", "", "`name` of the context (default: the cluster's name)")
 	cmd.Flags().BoolVar(&quiet, "no-browser", false, "only print the address to open")
 	return cmd
 }
@@ -83,7 +83,7 @@ func loginContext(args []string, name *string) (*clients.Context, error) {
 			return nil, err
 		}
 		if *name = cmp.Or(*name, current); *name == "" {
-			return nil, cli.Exit(2, "orch: which cluster? Name the file of `orch cluster login file`: orch login FILE")
+			return nil, cli.Exit(2, "orch: name the file that `orch cluster login file` wrote: orch login FILE")
 		}
 		return clients.ReadContext(*name)
 	}
@@ -93,7 +93,7 @@ func loginContext(args []string, name *string) (*clients.Context, error) {
 	}
 	c := &clients.Context{}
 	if err := json.Unmarshal(b, c); err != nil {
-		return nil, fmt.Errorf("%s is not a file of `orch cluster login file`", args[0])
+		return nil, fmt.Errorf("%s was not written by `orch cluster login file`", args[0])
 	}
 	info, err := c.ParseLogin()
 	if err == nil {
@@ -147,7 +147,7 @@ func inBrowser(cmd *cobra.Command, s *api.LoginSettings, quiet bool) (*providerL
 	}
 	select {
 	case <-ctx.Done():
-		return nil, nil, errors.New("nobody has logged in")
+		return nil, nil, errors.New("the login was not completed")
 	case query := <-back:
 		return login, query, nil
 	}

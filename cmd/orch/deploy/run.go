@@ -57,12 +57,14 @@ If a node already has a volume under orch's name for it, which no cluster owns,
 orch asks whether to adopt it. --yes adopts it; otherwise its tasks wait.
 
 --plan deploys exactly what ` + "`orch plan --out FILE`" + ` showed, or refuses if there
-is a newer release or the rollouts would take other steps. If one service fails,
-the whole release is rolled back (see stack(on_failure) in ` + "`orch doc stack`" + `).
+is a newer release or the rollouts would take different steps. If one service
+fails, the whole release is rolled back (see stack(on_failure) in
+` + "`orch doc stack`" + `).
 
-Each service has a line with its state, how many of its tasks are ready, and
-what it waits for. Exit code 0: converged. 1: did not converge, with the
-reasons. 2: the playbook is invalid; nothing was changed.`,
+Each service gets a line with its state, how many of its tasks are ready, and
+what it is waiting for. Exits with 0 once the stack has converged, with 1 and
+the reasons if it doesn't, and with 2 if the playbook is invalid, in which case
+nothing was changed.`,
 		Example: "  orch run web.star\n  orch run -d web.star --set tag=v2 --timeout 2m\n" +
 			"  orch plan web.star --out web.plan; orch run --plan web.plan",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -75,8 +77,8 @@ reasons. 2: the playbook is invalid; nothing was changed.`,
 	}
 	o.Flags(cmd)
 	cmd.Flags().BoolVarP(&o.detach, "detach", "d", false, "leave the cluster running in the background")
-	cmd.Flags().DurationVar(&o.timeout, "timeout", 10*time.Minute, "give up waiting after this `time`; 0: never")
-	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json: a stream of events, one a line")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 10*time.Minute, "stop waiting after this `time`; 0 waits forever")
+	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json for one event per line")
 	cmd.Flags().BoolVar(&o.force, "force", false,
 		"deploy even if nodes have no room for the new tasks, or other stacks need what is removed")
 	cmd.Flags().BoolVar(&o.keep, "keep", false, "start from the stack's current parameters and replica counts")

@@ -26,8 +26,8 @@ func runOnceCommand() *cobra.Command {
 		Use:   "run-once [flags] IMAGE [COMMAND...]",
 		Short: "Run a command in a new task, print its output and remove the task",
 		Long: `Run a command in a new task on any node that fits, like ` + "`docker run --rm`" + ` on one
-host. Print its output until it ends. Its exit code is that of orch. Ctrl-C
-stops and removes the task.`,
+host. orch prints the command's output until it finishes, and exits with its
+exit code. Ctrl-C stops and removes the task.`,
 		Example: `  orch run-once alpine:3 uname -a
   orch run-once --constraint node.labels.gpu==yes trainer:7 train`,
 		Args: cli.AtLeastOne("an image"),

@@ -45,7 +45,7 @@ template("bad.tmpl", name = 1)  ### bad.tmpl.*no entry for key "other"
 health.http("x", port = 80)  ### must start with "/"
 resources(memory = "2Gi", memory_limit = "1Gi")  ### less than memory
 rollout(max_failure_ratio = 2)  ### from 0 to 1
-done(service("n", image = "x"))  ### only a job can be done
+done(service("n", image = "x"))  ### done\(\) only applies to jobs
 job("o", image = "x", schedule = "61 * * * *")  ### "61" is not a valid minute
 param("p", default = network)  ### a param is a string
 

@@ -3,7 +3,7 @@ route("https://shop.example.com")  ### give the host name alone
 route("shop.example.com:8443")  ### without a port
 route("10.0.0.1")  ### a host name, not an address
 route("shop.*.com")  ### the whole first label
-route("a.example.com", path = "shop")  ### path must be such as "/shop"
+route("a.example.com", path = "shop")  ### path must look like "/shop"
 route("a.example.com", tls = "letsencrypt")  ### "acme" or "internal" or "passthrough" or "off" or a cert
 route("a.example.com", tls = "off", hsts = "1h")  ### has no HTTPS
 route(
@@ -30,6 +30,6 @@ route("a.example.com", headers = {"Content-Length": 1})  ### part of how message
 route("a.example.com", headers = {"X-A": "b\n"})  ### one line
 route("a.example.com", access_log = "10")  ### True, False or a percentage from 0 to 100, such as "10%"
 route("a.example.com", allow = ["10.0.0.1/8"])  ### an address or a network
-service("r1", image = "x", routes = [route("a.example.com")])  ### leads to no port
-service("r2", image = "x", ports = [1, 2], routes = [route("a.example.com")])  ### which of the service's ports
+service("r1", image = "x", routes = [route("a.example.com")])  ### has no target port
+service("r2", image = "x", ports = [1, 2], routes = [route("a.example.com")])  ### the service has several ports
 service("r3", image = "x", ports = [1], routes = [route("a.example.com", port = "web")])  ### no port named "web"
