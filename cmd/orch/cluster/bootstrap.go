@@ -61,7 +61,7 @@ again to continue after a failure, to repair hosts or to change labels. A host
 that fails doesn't stop the others; it is written to hosts.failed.txt.
 
 Exit code 0: all hosts are nodes. 1: there is no cluster, with the reason. 2:
-some hosts failed.`,
+some hosts failed, or the arguments or the inventory are invalid.`,
 		Args: cli.Exactly("an inventory, a file of hosts"),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
