@@ -1359,8 +1359,10 @@ type ServiceStatus struct {
 	Updated        int32                  `protobuf:"varint,21,opt,name=updated,proto3" json:"updated,omitempty"`                  // slots that serve with the newest version
 	Urls           []string               `protobuf:"bytes,22,rep,name=urls,proto3" json:"urls,omitempty"`                         // of its routes
 	OnlyNode       string                 `protobuf:"bytes,23,opt,name=only_node,json=onlyNode,proto3" json:"only_node,omitempty"` // name of the node that has all of its replicas, if others could take some
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// How the previous task of a slot ended, while the slot restarts with the newest version and isn't ready yet.
+	LastFailure   string `protobuf:"bytes,24,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServiceStatus) Reset() {
@@ -1550,6 +1552,13 @@ func (x *ServiceStatus) GetUrls() []string {
 func (x *ServiceStatus) GetOnlyNode() string {
 	if x != nil {
 		return x.OnlyNode
+	}
+	return ""
+}
+
+func (x *ServiceStatus) GetLastFailure() string {
+	if x != nil {
+		return x.LastFailure
 	}
 	return ""
 }
@@ -9417,7 +9426,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06reason\x18\t \x01(\tR\x06reason\x12\x14\n" +
 	"\x05phase\x18\n" +
 	" \x01(\tR\x05phase\x12)\n" +
-	"\aunowned\x18\v \x03(\v2\x0f.orch.v1.VolumeR\aunowned\"\xc6\x05\n" +
+	"\aunowned\x18\v \x03(\v2\x0f.orch.v1.VolumeR\aunowned\"\xe9\x05\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -9442,7 +9451,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0fmonitored_until\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\x0emonitoredUntil\x12\x18\n" +
 	"\aupdated\x18\x15 \x01(\x05R\aupdated\x12\x12\n" +
 	"\x04urls\x18\x16 \x03(\tR\x04urls\x12\x1b\n" +
-	"\tonly_node\x18\x17 \x01(\tR\bonlyNode\"\x13\n" +
+	"\tonly_node\x18\x17 \x01(\tR\bonlyNode\x12!\n" +
+	"\flast_failure\x18\x18 \x01(\tR\vlastFailure\"\x13\n" +
 	"\x11ListStacksRequest\"B\n" +
 	"\x12ListStacksResponse\x12,\n" +
 	"\x06stacks\x18\x01 \x03(\v2\x14.orch.v1.StackStatusR\x06stacks\"+\n" +

@@ -27,25 +27,16 @@ type Progress struct {
 	out      io.Writer
 	json     bool
 	endpoint endpoint
-	printed  map[string]printedLine // by service; "": that of the release
-	offered  map[string]bool        // keys of the volumes that Unowned has got
+	lines    progressLines
+	offered  map[string]bool // keys of the volumes that Unowned has got
 	started  time.Time
 }
-
-// printedLine is the last line about a service.
-type printedLine struct {
-	state, line string
-	at          time.Time
-}
-
-// reasonInterval is the shortest time between two lines that differ only in the reason.
-const reasonInterval = 2 * time.Second
 
 // NewProgress returns a Progress that prints to out; output is text or json.
 func NewProgress(out io.Writer, output string) *Progress {
 	return &Progress{
 		Painter: term.NewPainter(out), out: out, json: output == "json",
-		printed: map[string]printedLine{}, offered: map[string]bool{}, started: time.Now(),
+		offered: map[string]bool{}, started: time.Now(),
 	}
 }
 
@@ -96,7 +87,9 @@ func (p *Progress) status(s *api.StackStatus) {
 	case p.Width > 0:
 		p.paint(s)
 	default:
-		p.print(s)
+		for _, line := range p.lines.next(s, time.Now()) {
+			fmt.Fprintln(p.out, line)
+		}
 	}
 }
 
@@ -111,7 +104,7 @@ func (p *Progress) offer(s *api.StackStatus) {
 	}
 }
 
-// refresh prints a status that hasn't changed: times advance, and lines that reasonInterval held back are due.
+// refresh prints a status that hasn't changed: times advance, and lines that were held back are due.
 func (p *Progress) refresh(s *api.StackStatus) {
 	if !p.json {
 		p.status(s)
@@ -174,28 +167,6 @@ func why(s *api.ServiceStatus) string {
 		return s.Warning
 	}
 	return s.Reason
-}
-
-// print prints a line for each service whose line changed.
-func (p *Progress) print(s *api.StackStatus) {
-	if line := rollbackText(s); line != "" && p.printed[""].line != line {
-		p.printed[""] = printedLine{line: line}
-		fmt.Fprintln(p.out, line)
-	}
-	for _, svc := range s.Services {
-		now, last := time.Now(), p.printed[svc.Name]
-		next := printedLine{state: fmt.Sprintf("%s: %s %s", svc.Name, svc.State, ready(svc)), at: now}
-		next.line = next.state
-		if w := why(svc); w != "" {
-			next.line += ": " + term.Line(w)
-		}
-		isFinal := s.Converged || s.Failed
-		if next.line == last.line || !isFinal && next.state == last.state && now.Sub(last.at) < reasonInterval {
-			continue
-		}
-		p.printed[svc.Name] = next
-		fmt.Fprintln(p.out, next.line)
-	}
 }
 
 // end prints that the release has converged, and the addresses of published ports. Failures are printed by the caller,

@@ -99,6 +99,7 @@ func (s *summary) slot(slot *api.Slot, tasks []*api.Task) {
 		s.loops(slot, t, tasks)
 	}
 	s.live += live
+	s.restarts(tasks)
 	if ready && state.Declared(slot) {
 		s.Ready++
 		if updated {
@@ -144,6 +145,21 @@ func (s *summary) loops(slot *api.Slot, t *api.Task, tasks []*api.Task) {
 	backsOff := t.NotBefore != nil && !t.Wait.GetDeadline().AsTime().After(t.NotBefore.AsTime())
 	if overdue && !backsOff && t.Version == slot.Version && state.Wanted(t) {
 		s.looping = phrase.Reason(t.Wait)
+	}
+}
+
+// restarts records how the previous task of a slot ended, if the slot is the first that restarts after a failure.
+func (s *summary) restarts(tasks []*api.Task) {
+	latest := state.Latest(tasks)
+	if s.LastFailure != "" || latest.GetFailures() == 0 || latest.Version != s.svc.Version || !state.Live(latest) ||
+		state.Ready(latest) {
+		return
+	}
+	for _, t := range slices.Backward(tasks) {
+		if st := t.Status.GetState(); st == api.TaskState_TASK_STATE_FAILED || st == api.TaskState_TASK_STATE_COMPLETE {
+			s.LastFailure = t.Status.Message
+			return
+		}
 	}
 }
 

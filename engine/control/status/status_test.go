@@ -89,6 +89,9 @@ func TestStatusOfOneService(t *testing.T) {
 		if got := (told{s.State, s.Converged, s.Failed, s.Reason}); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
+		if want := map[string]string{"crash loop": "it broke"}[name]; s.LastFailure != want {
+			t.Errorf("%s: the last failure is %q, want %q", name, s.LastFailure, want)
+		}
 		if st.Converged != s.Converged || st.Failed != s.Failed || len(s.Ports) != 1 {
 			t.Errorf("%s: the stack says %v", name, st)
 		}

@@ -1,0 +1,102 @@
+package render
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"orch/cmd/internal/term"
+	"orch/engine/api"
+)
+
+const (
+	// reasonInterval is the shortest time between two lines that differ only in the reason.
+	reasonInterval = 2 * time.Second
+	// lastingReason is how long a service whose tasks have failed must wait for the same reason before that is printed.
+	// Shorter waits are the steps of each new attempt.
+	lastingReason = 10 * time.Second
+)
+
+// progressLines decides which lines show the progress of a stack where there is no terminal: one for each change, but
+// a crash loop only once. The zero value is ready for use.
+type progressLines struct {
+	rollback string // the last line about a rollback
+	crashed  bool   // a task of the stack has failed
+	services map[string]*serviceLines
+}
+
+// serviceLines is what was printed about a service.
+type serviceLines struct {
+	state, line string // of the last line
+	at          time.Time
+	crashed     bool
+	seen        map[string]bool // states, failures and gists of lines that were printed
+	gist        string          // of the current status
+	since       time.Time       // of gist
+}
+
+// next returns the lines to print for a status.
+func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string) {
+	if line := rollbackText(s); line != "" && p.rollback != line {
+		p.rollback = line
+		lines = append(lines, line)
+	}
+	if p.services == nil {
+		p.services = map[string]*serviceLines{}
+	}
+	restarts := func(s *api.ServiceStatus) bool { return s.LastFailure != "" }
+	p.crashed = p.crashed || slices.ContainsFunc(s.Services, restarts)
+	final := s.Converged || s.Failed && !p.crashed // the command's error sums up a crash loop
+	for _, svc := range s.Services {
+		l := p.services[svc.Name]
+		if l == nil {
+			l = &serviceLines{seen: map[string]bool{}}
+			p.services[svc.Name] = l
+		}
+		if failure := "failure: " + withoutDigits(svc.LastFailure); svc.LastFailure != "" && !l.seen[failure] {
+			l.crashed, l.seen[failure] = true, true
+			l.line = fmt.Sprintf("%s: restarting: %s (repeats are not shown)", svc.Name, term.Line(svc.LastFailure))
+			lines = append(lines, l.line)
+		}
+		if line := l.next(svc, final, p.crashed, now); line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// next returns the line to print about a service, or "". final is set if no change may be held back. once is set if
+// lines must not repeat: those of a service that waits for one in a crash loop would.
+func (l *serviceLines) next(svc *api.ServiceStatus, final, once bool, now time.Time) string {
+	state, reason := fmt.Sprintf("%s: %s %s", svc.Name, svc.State, ready(svc)), term.Line(why(svc))
+	line := state
+	if reason != "" {
+		line += ": " + reason
+	}
+	if gist := state + ": " + withoutDigits(reason); gist != l.gist {
+		l.gist, l.since = gist, now
+	}
+	isAttempt := svc.Ready == 0 &&
+		slices.Contains([]string{api.ServiceWaiting, api.ServiceStarting, api.ServiceFailing}, svc.State)
+	switch {
+	case line == l.line:
+		return ""
+	case final:
+	case once && l.seen[l.gist], state == l.state && now.Sub(l.at) < reasonInterval:
+		return ""
+	case l.crashed && (isAttempt || l.seen[state]):
+		if now.Sub(l.since) < lastingReason || svc.LastFailure != "" && strings.Contains(why(svc), svc.LastFailure) {
+			return ""
+		}
+	}
+	l.state, l.line, l.at = state, line, now
+	l.seen[state], l.seen[l.gist] = true, true
+	return line
+}
+
+// withoutDigits returns a text without what differs between attempts: their numbers, and times.
+func withoutDigits(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
+}
