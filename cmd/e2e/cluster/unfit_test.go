@@ -62,7 +62,7 @@ func TestLeaderWithoutFileDescriptors(t *testing.T) {
 	f.deploy(at, 2)
 	f.eventually("another leads", func() bool { return f.leader(at) != first })
 	f.says(at, first, "no file descriptors left", "cluster", "info")
-	f.says(at, first, "no file descriptors left", "node", "ls")
+	f.says(at, first, "no file descriptors left", "node", "ls", "-o", "wide")
 	f.doctor(at).Finds("no file descriptors left")
 	lift()
 	f.on(first, "service", "scale", "web/app=3")
@@ -120,7 +120,7 @@ func TestLeaderWithFullDisk(t *testing.T) {
 	f.eventually("another leads", func() bool { return f.leader(at) != first })
 	f.deploy(at, 2)
 	f.says(at, first, "is full", "cluster", "info")
-	f.says(at, first, "is full", "node", "ls")
+	f.says(at, first, "is full", "node", "ls", "-o", "wide")
 	f.doctor(at).Finds("is full")
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)

@@ -10,8 +10,6 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
-
-	"orch/cmd/internal/term"
 )
 
 // OutputFlag adds -o table|wide|json to a command.
@@ -41,28 +39,6 @@ func Report(cmd *cobra.Command, err error, format string, args ...any) error {
 		fmt.Fprintf(cmd.OutOrStdout(), format+"\n", args...)
 	}
 	return err
-}
-
-// Table collects rows and prints them in aligned columns.
-type Table struct {
-	Header []string
-	Wide   int // index of the first column that only -o wide shows; 0: all are shown
-	rows   [][]string
-}
-
-// Add adds a row.
-func (t *Table) Add(cells ...string) { t.rows = append(t.rows, cells) }
-
-// Print prints the table; output is the value of -o.
-func (t *Table) Print(cmd *cobra.Command, output string) error {
-	columns := term.NewColumns(cmd.OutOrStdout())
-	for _, row := range append([][]string{t.Header}, t.rows...) {
-		if t.Wide > 0 && output != "wide" {
-			row = row[:t.Wide]
-		}
-		columns.Row(row...)
-	}
-	return columns.Flush()
 }
 
 // PrintJSON prints JSON with a stable indentation.

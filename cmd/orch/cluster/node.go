@@ -32,7 +32,12 @@ func nodeCommand() *cobra.Command {
 }
 
 func nodeLs() *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List nodes", Args: cli.Exactly()}
+	cmd := &cobra.Command{
+		Use: "ls", Short: "List nodes", Args: cli.Exactly(),
+		Long: `List the nodes with their role and status. FOR is how long a node has had its
+status. If a node has a problem, the reason follows the table, on standard
+error. -o wide adds labels, runtimes, resources, addresses and versions.`,
+	}
 	leader, unfit := "", map[string]string{} // a node's id; reasons by id
 	fetch := func(ctx context.Context, client clients.Cluster, _ []string) ([]*api.Node, error) {
 		r, err := client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
@@ -43,10 +48,11 @@ func nodeLs() *cobra.Command {
 		return r.Msg.Nodes, nil
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.Node) *cli.Table {
-		t := &cli.Table{Wide: 8, Header: []string{
+		t := &cli.Table{Header: []string{
 			"NAME", "ROLE", "STATUS", "AVAILABILITY", "FOR", "LABELS", "RUNTIMES", "WHY",
 			"CPUS", "MEMORY", "ADDRESS", "ID", "VERSION",
 		}}
+		t.Compact = &cli.Compact{Columns: []string{"NAME", "ROLE", "STATUS", "AVAILABILITY", "FOR"}, Note: "WHY"}
 		slices.SortFunc(all, func(a, b *api.Node) int { return cli.CompareIDs(a.Name, b.Name) })
 		for _, n := range all {
 			role := api.RoleName(n.Role)

@@ -43,6 +43,9 @@ func stackReleases() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "releases STACK", Short: "List a stack's last 10 releases, newest first",
 		Args: cli.Exactly("a stack"),
+		Long: `List the releases of a stack that are kept, newest first. The reason why a
+release did not succeed follows the table, on standard error. Long values are
+shortened; -o wide shows them in full, and adds the hash of the sources.`,
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.Release, error) {
 		r, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: args[0]}))
@@ -52,9 +55,10 @@ func stackReleases() *cobra.Command {
 		return r.Msg.Releases, nil
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.Release) *cli.Table {
-		t := &cli.Table{Wide: 7, Header: []string{
-			"RELEASE", "OUTCOME", "CAUSE", "BY", "AGE", "PARAMS", "REASON", "BUNDLE",
-		}}
+		t := &cli.Table{Header: []string{"RELEASE", "OUTCOME", "CAUSE", "BY", "AGE", "PARAMS", "REASON", "BUNDLE"}}
+		t.Compact = &cli.Compact{
+			Columns: t.Header[:6], Shorten: []string{"CAUSE", "BY", "PARAMS"}, Note: "REASON", NotePrefix: "Release ",
+		}
 		for _, r := range all {
 			t.Add(strconv.FormatUint(r.Number, 10), render.ReleaseState(r), r.Cause, r.By, cli.Ago(r.CreatedAt),
 				r.ParamsJson, r.Reason, cli.ShortID(r.BundleHash))
