@@ -18,17 +18,26 @@ func libraryFuncs() map[string]libraryFunc {
 		if err != nil {
 			continue // the library's tests would fail
 		}
-		for _, stmt := range file.Stmts {
-			if def, ok := stmt.(*syntax.DefStmt); ok && !strings.HasPrefix(def.Name.Name, "_") {
-				all[def.Name.Name] = libraryFunc{id, src, def}
-			}
+		for _, f := range publicFuncs(id, src, file) {
+			all[f.def.Name.Name] = f
 		}
 	}
 	return all
 }
 
+// publicFuncs returns the functions of a file that others can load by ref, in their order.
+func publicFuncs(ref string, src []byte, file *syntax.File) (all []libraryFunc) {
+	for _, stmt := range file.Stmts {
+		if def, ok := stmt.(*syntax.DefStmt); ok && !strings.HasPrefix(def.Name.Name, "_") {
+			all = append(all, libraryFunc{ref, src, def})
+		}
+	}
+	return all
+}
+
+// libraryFunc is a function of the library, of a package or of a user's file.
 type libraryFunc struct {
-	file string
+	file string // as load() names it
 	src  []byte
 	def  *syntax.DefStmt
 }
@@ -65,27 +74,43 @@ func libraryDoc(name string) (string, bool) {
 	if f, ok := funcs[name]; ok {
 		return f.text(), true
 	}
-	text := ""
+	var ofFile []libraryFunc
 	for _, n := range slices.Sorted(maps.Keys(funcs)) {
 		if f := funcs[n]; f.file == name {
-			text += f.text() + "\n"
+			ofFile = append(ofFile, f)
 		}
 	}
-	return strings.TrimSuffix(text, "\n"), text != ""
+	return manualOf(ofFile), len(ofFile) > 0
 }
 
-// libraryList returns the library's functions by file, each with the first line of
-// its docstring.
+// manualOf returns the texts of functions, with empty lines between them.
+func manualOf(funcs []libraryFunc) string {
+	var texts []string
+	for _, f := range funcs {
+		texts = append(texts, f.text())
+	}
+	return strings.Join(texts, "\n")
+}
+
+// libraryList returns the list of the library's functions.
 func libraryList() string {
 	funcs := libraryFuncs()
-	names := sortedLibrary(funcs)
+	var all []libraryFunc
+	for _, name := range sortedLibrary(funcs) {
+		all = append(all, funcs[name])
+	}
+	return listOf(all)
+}
+
+// listOf returns functions by file, each with the first line of its docstring.
+func listOf(funcs []libraryFunc) string {
 	var out strings.Builder
-	for i, name := range names {
-		if f := funcs[name]; i == 0 || f.file != funcs[names[i-1]].file {
+	for i, f := range funcs {
+		if i == 0 || f.file != funcs[i-1].file {
 			fmt.Fprintf(&out, "load(%q, NAME):\n", f.file)
 		}
-		first, _, _ := strings.Cut(funcs[name].doc(), "\n")
-		fmt.Fprintf(&out, "  %-18s  %s\n", name, first)
+		first, _, _ := strings.Cut(f.doc(), "\n")
+		out.WriteString(strings.TrimRight(fmt.Sprintf("  %-18s  %s", f.def.Name.Name, first), " ") + "\n")
 	}
 	return out.String()
 }
@@ -103,10 +128,14 @@ func (f libraryFunc) doc() string {
 
 // signature returns how a function is called, as in the source.
 func (f libraryFunc) signature() string {
-	lines := strings.Split(string(f.src), "\n")
-	body, _ := f.def.Body[0].Span()
-	head := strings.TrimSpace(strings.Join(lines[f.def.Def.Line-1:body.Line-1], "\n"))
-	return strings.TrimSuffix(strings.TrimPrefix(head, "def "), ":")
+	// The scanner ends lines in the same way.
+	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(f.src)), "\n")
+	from, to := f.def.Name.NamePos, f.def.Rparen
+	lines = lines[from.Line-1 : to.Line]
+	last := len(lines) - 1
+	lines[last] = string([]rune(lines[last])[:to.Col])
+	lines[0] = string([]rune(lines[0])[from.Col-1:])
+	return strings.Join(lines, "\n")
 }
 
 // text returns how to load and call a function, and its docstring.

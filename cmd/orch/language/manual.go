@@ -16,11 +16,20 @@ func docCommand() *cobra.Command {
 	var stubs bool
 	var html string
 	cmd := &cobra.Command{
-		Use: "doc [BUILTIN]", Short: "Explain the builtins of the language",
+		Use: "doc [NAME]", Short: "Explain builtins, and the strategies of files and packages",
+		Long: `Explain a builtin, or a strategy or another function with its docstring. Without
+a name, list the builtins, the library's functions, and those of the playbooks
+in this folder, of the files that they load and of their packages.
+
+NAME may also be a file (FILE.star), a package (@PACKAGE) or a package's file
+(@PACKAGE//FILE.star). Add :FUNCTION for one of its functions. Files are read,
+but not evaluated.`,
 		Example: `  orch doc
   orch doc service
   orch doc health.http
   orch doc t.simulate
+  orch doc strategies.star
+  orch doc @acme//rollout.star:careful
   orch doc --stubs > orch.pyi
   orch doc --html public/`,
 		Args: cli.UpTo(1),
@@ -33,7 +42,7 @@ func docCommand() *cobra.Command {
 				fmt.Fprint(cmd.OutOrStdout(), eval.Stubs())
 				return nil
 			}
-			text, err := Manual(strings.Join(args, ""))
+			text, err := projectManual(cmd, strings.Join(args, ""))
 			if err != nil {
 				return playbookError(err)
 			}
@@ -45,6 +54,30 @@ func docCommand() *cobra.Command {
 	cmd.Flags().StringVar(&html, "html", "", "write the manual of all builtins as a web page into this `folder`")
 	cmd.MarkFlagsMutuallyExclusive("stubs", "html")
 	return cmd
+}
+
+// projectManual is like Manual, but also knows the functions of the user's files and packages.
+func projectManual(cmd *cobra.Command, name string) (string, error) {
+	project := eval.ProjectManual{Dir: ".", Program: Program()}
+	text, err := Manual(name)
+	var own string
+	var unread error
+	switch {
+	case err != nil && eval.IsModuleName(name):
+		return project.Doc(name)
+	case err != nil:
+		if own, unread = project.Find(name); own != "" {
+			text, err = own, nil
+		}
+	case name == "":
+		if own, unread = project.List(); own != "" {
+			text += "\nIn this folder and its packages:\n" + own
+		}
+	}
+	if unread != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the functions of some files are left out:\n%v\n", unread)
+	}
+	return text, err
 }
 
 // Manual returns the text of `orch doc NAME` about a builtin, or about t, the argument of playbooks' tests.
