@@ -4,6 +4,7 @@ Each service waits until its dependencies are ready. The dashboard is Chronograf
 or any image that serves HTTP on port 8888 and reads INFLUXDB_URL. With
 `--set runtime=process` the same services run as plain processes, without Docker
 and without root: influxd, telegraf and dashboard are then programs on PATH.
+For dashboard, run `go install ./cmd/demo/dashboard` in orch's source tree.
 """
 
 runtime = param("runtime", default = "docker", choices = ["docker", "process"], doc = "process: programs on PATH")

@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,40 +16,6 @@ import (
 	"orch/engine/state"
 )
 
-// rootHelp is the text of `orch --help`, before the list of commands.
-const rootHelp = `orch runs services from Starlark playbooks.
-
-A playbook declares a stack: services, jobs, networks, volumes, secrets and
-configs, and how to roll out a change. orch runs the tasks on Docker or as plain
-processes, keeps them running, and replaces them when the playbook changes.
-
-Start with:
-  orch new web.star                 write a commented playbook
-  orch run web.star                 start a cluster on this machine and deploy it
-  orch ps                           list the tasks, and why one isn't running
-  orch logs -f web                  follow the output of the stack
-  orch plan web.star                show what a change would do
-  orch stack rollback web           roll back to the previous release
-  orch doc service                  explain a builtin of the language
-  orch swarm                        list orch's equivalents of Docker commands
-
-For several hosts:
-  orch bootstrap hosts.txt          install orch on SSH hosts and form a cluster
-  orch cluster init; orch join      the same by hand
-  orch node drain n1 --wait         move the tasks of a host to other hosts
-  orch volume move shop/data n2     move a volume and its tasks to another host
-
-Terms: a stack is what one playbook declares; each deployment of it is a
-numbered release. A service has slots (replicas); each attempt to run a slot is
-a task, "web/hello.1#3".
-
-Files: $ORCH_HOME (default ~/.local/state/orch) holds the state of this
-machine's engine and agent; $ORCH_CONFIG (default ~/.config/orch) holds the
-contexts that connect to other clusters.
-
-Exit codes: 0 done; 1 failed or did not converge, with the reasons; 2 the
-playbook or the command line is invalid; 3 (orch plan) there are changes.`
-
 // newRoot returns the tree of commands for a command line. If that starts with the name of a command, the others are
 // left out, as building them takes a tenth of the start.
 func newRoot(args ...string) *cobra.Command {
@@ -60,10 +25,7 @@ func newRoot(args ...string) *cobra.Command {
 		Args: cobra.ArbitraryArgs, RunE: cli.Group, PersistentPreRun: announce,
 	}
 	root.SetFlagErrorFunc(cli.FlagError)
-	// A command with subcommands can't run alone, though it has a RunE: its help omits that usage line.
-	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(),
-		"{{if .Runnable}}", "{{if and .Runnable (not .HasAvailableSubCommands)}}", 1))
-	root.SetHelpCommand(helpCommand())
+	setHelp(root)
 	groups := []struct {
 		id, title string
 		commands  cli.Commands
@@ -121,23 +83,6 @@ func versionCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, or json: with the newest command set it supports")
 	return cmd
-}
-
-func helpCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "help [COMMAND]", Short: "Show the help of a command",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			about, rest, err := cmd.Root().Find(args)
-			if err != nil {
-				return err
-			}
-			if about.HasSubCommands() && len(rest) > 0 {
-				return cli.Group(about, rest)
-			}
-			about.InitDefaultHelpFlag()
-			return about.Help()
-		},
-	}
 }
 
 // swarmCommand accepts Docker's arguments and flags, too: cli.Group finds orch's equivalent.

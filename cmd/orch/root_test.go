@@ -1,6 +1,13 @@
 package main
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
 
 // Each command is registered under its own name, and has the same help when it is built alone.
 func TestCommandsAreBuiltAlone(t *testing.T) {
@@ -10,4 +17,35 @@ func TestCommandsAreBuiltAlone(t *testing.T) {
 			t.Errorf("orch %s builds %d commands, or another one: check its name in Commands", want.Name(), len(got))
 		}
 	}
+}
+
+func helpOf(t *testing.T, args ...string) string {
+	var out strings.Builder
+	root := newRoot(args...)
+	root.SetOut(&out)
+	root.SetArgs(append([]string{}, args...)) // nil would stand for os.Args
+	require.NoError(t, root.Execute())
+	return out.String()
+}
+
+// `orch --help` fits one screen, and `orch help all` has the rest.
+func TestRootHelp(t *testing.T) {
+	short, all := helpOf(t, "--help"), helpOf(t, "help", "all")
+	assert.Equal(t, short, helpOf(t))
+	assert.Equal(t, short, helpOf(t, "help"))
+	assert.LessOrEqual(t, strings.Count(short, "\n"), 24)
+	assert.NotRegexp(t, `(?m)^.{81}`, short)
+	root := newRoot()
+	root.InitDefaultHelpFlag()
+	root.InitDefaultVersionFlag()
+	root.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		assert.Contains(t, short, " --"+f.Name+" ")
+		assert.Contains(t, all, " --"+f.Name+" ")
+	})
+	var names []string
+	for _, c := range documented(root) {
+		names = append(names, c.Name())
+		assert.Contains(t, all, "\n  "+c.Name()+" ")
+	}
+	assert.Subset(t, names, commonCommands)
 }

@@ -42,6 +42,9 @@ func (s subject) help(t *testing.T, groups *cobra.Command, path []string) string
 		c.InitDefaultHelpFlag()
 		return "\n" + c.UsageString()
 	}
+	if len(path) == 0 { // --help lists only the common commands
+		return s.output(t, "help", "all")
+	}
 	return s.output(t, append(slices.Clone(path), "--help")...)
 }
 

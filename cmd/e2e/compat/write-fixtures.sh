@@ -36,7 +36,7 @@ retry() {
 	exit 1
 }
 says() { want=$1; shift; "$@" 2>&1 | grep -q "$want"; }
-has() { orch --help | grep -q "^  $1 "; }
+has() { { orch help all || true; orch --help; } 2>/dev/null | grep -q "^  $1 "; }
 applied() { orch cluster info -o json | sed -n 's/.*"applied_index": *"\([0-9]*\)".*/\1/p'; }
 
 # backup FILE succeeds if the backup has the log's last entry, and the cluster is at rest.

@@ -44,6 +44,9 @@ func (e *UnknownError) Advice(typed []string) string {
 	if e.near != "" {
 		text += fmt.Sprintf("; did you mean %q?", e.near)
 	}
+	if !e.at.HasParent() && !e.flag {
+		return text + "\nSee `orch help all`."
+	}
 	return text + "\nSee `" + e.at.CommandPath() + " --help`."
 }
 

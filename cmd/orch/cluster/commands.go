@@ -9,6 +9,6 @@ func Commands() cli.Commands {
 		"cluster": clusterCommand, "join": joinCommand, "node": nodeCommand, "rebalance": rebalanceCommand,
 		"operator": operatorCommand, "context": contextCommand, "login": loginCommand, "webhook": webhookCommand,
 		"audit": auditCommand, "bootstrap": bootstrapCommand, "upgrade": upgradeCommand, "engine": engineCommand,
-		"agent": agentCommand, "host": hostCommand,
+		"agent": agentCommand, "host": hostCommand, "doctor": clusterDoctor,
 	}
 }

@@ -11,7 +11,7 @@ import (
 // Commands returns the commands of this package.
 func Commands() cli.Commands {
 	return cli.Commands{
-		"new": newCommand, "run": runCommand, "plan": planCommand, "run-once": runOnceCommand,
+		"new": newCommand, "run": runCommand, "deploy": deployCommand, "plan": planCommand, "run-once": runOnceCommand,
 		"down": func() *cobra.Command { return local.LinuxOnly(downCommand()) },
 	}
 }

@@ -1,0 +1,37 @@
+package manage
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"orch/cmd/internal/cli"
+)
+
+// rollbackCommand is `orch stack rollback` or `orch service rollback`, depending on its argument.
+func rollbackCommand() *cobra.Command {
+	cmd, service := stackRollback(), serviceRollback()
+	cmd.Use, cmd.Short = "rollback STACK [RELEASE] | STACK/SERVICE", "Roll a stack or a service back to an earlier release"
+	cmd.Long += "\n\nThis is the same as `orch stack rollback` or, with STACK/SERVICE, as\n`orch service rollback`."
+	cmd.Example = "  orch rollback shop\n  orch rollback shop 3\n  orch rollback shop/web"
+	rollBackStack := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !strings.Contains(args[0], "/") {
+			return rollBackStack(cmd, args)
+		}
+		if err := cli.ServiceArg(cmd, args); err != nil {
+			return err
+		}
+		var err error
+		service.Flags().VisitAll(func(f *pflag.Flag) {
+			err = errors.Join(err, f.Value.Set(cmd.Flag(f.Name).Value.String()))
+		})
+		if err != nil {
+			return err
+		}
+		return service.RunE(cmd, args)
+	}
+	return cmd
+}

@@ -1,0 +1,137 @@
+package manage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
+	"orch/cmd/internal/render"
+	"orch/cmd/internal/term"
+	"orch/engine/api"
+)
+
+func statusCommand() *cobra.Command {
+	var output string
+	cmd := &cobra.Command{
+		Use: "status [STACK]", Short: "Show an overview of the cluster, or of one stack", Args: cli.UpTo(1),
+		Long: `Show the cluster's engines and nodes, and the state of each stack. With a stack,
+show the state of each of its services. -o json prints the stacks with their
+services.
+
+The exit code is 0 even if something is wrong; use ` + "`orch doctor`" + ` as a check.`,
+		Example: "  orch status\n  orch status shop",
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := cli.CheckOutput(output, "text", "json"); err != nil {
+			return err
+		}
+		name := strings.Join(args, "")
+		if stack, _, ok := strings.Cut(name, "/"); ok {
+			return cli.Exit(2, fmt.Sprintf("orch: %q is not a stack: use `orch status %s` or `orch explain %s`",
+				name, stack, name))
+		}
+		client, err := clients.Connect(cmd.Context())
+		if err != nil {
+			return err
+		}
+		r, err := client.ListServices(cmd.Context(), connect.NewRequest(&api.ListServicesRequest{Stack: name}))
+		switch {
+		case err != nil:
+			return err
+		case output == "json":
+			return cli.PrintMessage(cmd, r.Msg)
+		case name != "" && len(r.Msg.Stacks) == 1:
+			return printStackStatus(cmd, r.Msg.Stacks[0])
+		}
+		if err := printClusterStatus(cmd, client); err != nil {
+			return err
+		}
+		return printStacks(cmd, r.Msg.Stacks)
+	}
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
+	return cmd
+}
+
+// printClusterStatus prints the cluster's name, and how many of its engines and nodes work.
+func printClusterStatus(cmd *cobra.Command, client clients.Cluster) error {
+	info, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
+	if err != nil {
+		return err
+	}
+	nodes, err := client.ListNodes(cmd.Context(), connect.NewRequest(&api.ListNodesRequest{}))
+	if err != nil {
+		return err
+	}
+	name := info.Msg.Cluster.GetName()
+	if info.Msg.Leader == "" {
+		name += " has no leader, so the following may be outdated; see `orch doctor`"
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "Cluster  %s\nQuorum   %s\nNodes    %s\n\n",
+		term.Line(name), term.Line(render.Quorum(info.Msg.Engines)), term.Line(nodeSummary(nodes.Msg.Nodes)))
+	return nil
+}
+
+// nodeSummary returns how many nodes are up, and the first few that are down, drained or paused.
+func nodeSummary(nodes []*api.Node) string {
+	const named = 3
+	up := 0
+	var others []string
+	for _, n := range nodes {
+		if n.Status == api.NodeDown {
+			others = append(others, n.Name+" (down)")
+			continue
+		}
+		if up++; n.Availability != api.NodeActive {
+			others = append(others, n.Name+" ("+n.Availability+")")
+		}
+	}
+	text := fmt.Sprintf("%d of %d up", up, len(nodes))
+	slices.SortFunc(others, cli.CompareIDs)
+	if len(others) > named {
+		others = append(others[:named], fmt.Sprintf("and %d more", len(others)-named))
+	}
+	if len(others) > 0 {
+		text += "; " + strings.Join(others, ", ")
+	}
+	return text
+}
+
+// printStacks prints a line for each stack.
+func printStacks(cmd *cobra.Command, stacks []*api.StackStatus) error {
+	if len(stacks) == 0 {
+		return cli.Report(cmd, nil, "No stack is deployed: `orch deploy PLAYBOOK` deploys one.")
+	}
+	t := &cli.Table{Header: []string{"STACK", "RELEASE", "STATE", "SERVICES", "WHY"}}
+	for _, s := range stacks {
+		converged := 0
+		for _, svc := range s.Services {
+			if svc.Converged {
+				converged++
+			}
+		}
+		state, why := render.StackState(s)
+		t.Add(s.Stack, strconv.FormatUint(s.Release, 10), state, fmt.Sprintf("%d/%d", converged, len(s.Services)), why)
+	}
+	return t.Print(cmd, "table")
+}
+
+// printStackStatus prints the state of a stack, and a line for each of its services.
+func printStackStatus(cmd *cobra.Command, s *api.StackStatus) error {
+	state, _ := render.StackState(s)
+	if s.Reason != "" {
+		state += ": " + term.Line(s.Reason)
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "Stack %s, release %d: %s\n\n", s.Stack, s.Release, state)
+	t := &cli.Table{Header: []string{"SERVICE", "READY", "STATE", "WHY"}}
+	for _, svc := range s.Services {
+		t.Add(svc.Name, fmt.Sprintf("%d/%d", svc.Ready, svc.Want), svc.State, cmp.Or(svc.Reason, svc.Warning))
+	}
+	return t.Print(cmd, "table")
+}
