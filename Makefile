@@ -17,7 +17,7 @@ export CGO_ENABLED ?= 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := all
-.PHONY: all install uninstall dist help demo build test check lint test-hosts test-docker29 test-vm bench bench-cluster bench-network bench-scale soak fmt proto clean FORCE
+.PHONY: all install uninstall dist help demo build test check lint test-hosts test-docker29 test-vm bench bench-cluster bench-network bench-scale soak fmt docs proto clean FORCE
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -121,6 +121,9 @@ soak: build ## three engines with 100,000 simulated tasks that crash, roll out a
 fmt: build ## gofmt, and orch fmt for the playbooks
 	gofmt -w agent builtins cmd engine internal playbooks
 	bin/orch fmt playbooks
+
+docs: ## docs/reference, from the texts of `orch help` and `orch doc`
+	go test -vet=off -count=1 ./cmd/orch -run '^TestReference$$' -rewrite
 
 proto: ## the Go code of engine/api/*.proto
 	@command -v protoc >/dev/null || { echo "protoc is missing: apt-get install protobuf-compiler"; exit 1; }

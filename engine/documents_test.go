@@ -21,7 +21,9 @@ var (
 // documents returns the manual and the designs, by path from the root.
 func documents(t *testing.T) map[string]string {
 	all := map[string]string{}
-	patterns := []string{"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "docs/*.md", "*/DESIGN.md", "*/*/DESIGN.md"}
+	patterns := []string{
+		"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "docs/*.md", "docs/*/*.md", "*/DESIGN.md", "*/*/DESIGN.md",
+	}
 	for _, pattern := range patterns {
 		found, _ := filepath.Glob(filepath.Join("..", pattern))
 		if len(found) == 0 {
@@ -63,6 +65,9 @@ func TestDocuments(t *testing.T) {
 		}
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
 			exists(path.Join(path.Dir(name), m[1]))
+		}
+		if strings.HasPrefix(name, "docs/reference/") { // generated: its lines and examples are those of help texts
+			continue
 		}
 		for _, file := range sourceFile.FindAllString(text, -1) {
 			exists(file)

@@ -23,9 +23,10 @@ var documentDialect = regexp.MustCompile(`(?i)\b(begin|begins|begun|anew|taken b
 func TestWordsOfDocuments(t *testing.T) {
 	pages, _ := filepath.Glob("../../*.md")
 	manual, _ := filepath.Glob("../../docs/*.md")
+	generated, _ := filepath.Glob("../../docs/reference/*.md")
 	designs, _ := filepath.Glob("../../*/DESIGN.md")
 	groups, _ := filepath.Glob("../../engine/*/DESIGN.md")
-	for _, path := range slices.Concat(pages, manual, designs, groups) {
+	for _, path := range slices.Concat(pages, manual, generated, designs, groups) {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

@@ -21,23 +21,24 @@ var manualHTML string
 // manualPage is the data of manual.html.
 type manualPage struct {
 	Version  string
-	Sections []manualSection
+	Sections []ManualSection
 }
 
-type manualSection struct {
+// ManualSection is a group of entries in the manual of the language.
+type ManualSection struct {
 	ID, Title, About string
-	Entries          []manualEntry
+	Entries          []ManualEntry
 }
 
-// manualEntry is a function or a value. Its name is its anchor on the page.
-type manualEntry struct {
+// ManualEntry is a function or a value. Its name is its anchor on the page.
+type ManualEntry struct {
 	Name, Signature, Returns, Doc string
 	Params                        []builtins.Param
 	Rest, Example                 string
 }
 
 // Summary returns the first line of the entry's manual.
-func (e manualEntry) Summary() string {
+func (e ManualEntry) Summary() string {
 	first, _, _ := strings.Cut(e.Doc, "\n")
 	return first
 }
@@ -45,11 +46,11 @@ func (e manualEntry) Summary() string {
 // newManualPage returns the manual of the language: the builtins, what strategies and tests get as arguments, and the
 // library.
 func newManualPage() manualPage {
-	declare := manualSection{
+	declare := ManualSection{
 		ID: "playbooks", Title: "Playbooks", About: "These builtins can be used in every playbook. " +
 			`Sizes are written "256Mi", durations "10s". None always means the default.`,
 	}
-	strategies := manualSection{
+	strategies := ManualSection{
 		ID: "strategies", Title: "Strategies", About: "`r` is the first argument of a strategy.",
 	}
 	for _, f := range builtins.Funcs {
@@ -59,38 +60,41 @@ func newManualPage() manualPage {
 		}
 		to.Entries = append(to.Entries, entryOf(f))
 	}
-	tests := manualSection{
+	tests := ManualSection{
 		ID: "tests", Title: "Tests",
 		About: "`t` is the argument of a test, `def test_NAME(t)` in a file `*_test.star`, which `orch test` runs.",
 	}
 	for _, f := range playtest.Funcs() {
 		tests.Entries = append(tests.Entries, entryOf(f))
 	}
-	page := manualPage{Version: cli.Version, Sections: []manualSection{declare, strategies, tests}}
+	page := manualPage{Version: cli.Version, Sections: []ManualSection{declare, strategies, tests}}
 	for _, f := range eval.Library() {
 		last := &page.Sections[len(page.Sections)-1]
 		if last.Title != f.File {
-			page.Sections = append(page.Sections, manualSection{
+			page.Sections = append(page.Sections, ManualSection{
 				ID:    "library-" + strings.TrimSuffix(filepath.Base(f.File), ".star"),
 				Title: f.File,
 				About: "`load(\"" + f.File + "\", \"" + f.Name + "\")` makes a function available.",
 			})
 			last = &page.Sections[len(page.Sections)-1]
 		}
-		last.Entries = append(last.Entries, manualEntry{Name: f.Name, Signature: f.Signature, Doc: f.Doc})
+		last.Entries = append(last.Entries, ManualEntry{Name: f.Name, Signature: f.Signature, Doc: f.Doc})
 	}
 	return page
 }
 
-func entryOf(f *builtins.Func) manualEntry {
-	return manualEntry{f.Name, f.Signature(), f.Returns, f.Doc, f.Params, f.Rest, f.Example}
+// ManualSections returns the manual of the language, as `orch doc --html` has it.
+func ManualSections() []ManualSection { return newManualPage().Sections }
+
+func entryOf(f *builtins.Func) ManualEntry {
+	return ManualEntry{f.Name, f.Signature(), f.Returns, f.Doc, f.Params, f.Rest, f.Example}
 }
 
 // write writes the page as HTML. Names of entries in backquotes become links.
 func (p manualPage) write(out io.Writer) error {
 	known := func(name string) bool {
-		return slices.ContainsFunc(p.Sections, func(s manualSection) bool {
-			return slices.ContainsFunc(s.Entries, func(e manualEntry) bool { return e.Name == name })
+		return slices.ContainsFunc(p.Sections, func(s ManualSection) bool {
+			return slices.ContainsFunc(s.Entries, func(e ManualEntry) bool { return e.Name == name })
 		})
 	}
 	text := func(s string) template.HTML {
