@@ -108,8 +108,8 @@ func TestQuorumLost(t *testing.T) {
 	f.doctor("n1").Finds("it has no leader", "orch cluster recover")
 	f.refused("n1", "this host's engine isn't locked", "cluster", "unlock")
 	f.kill("n1")
-	f.refused("n1", "this host is node \"n1\" of cluster \"orch\", and its orch doesn't run", "run", "web.star")
-	f.refused("n1", "and its orch doesn't run", "down")
+	f.refused("n1", "this host is node \"n1\" of cluster \"orch\", and its orch isn't running", "run", "web.star")
+	f.refused("n1", "and its orch isn't running", "down")
 	for _, name := range []string{"n1", "n2", "n3"} {
 		f.start(name)
 	}

@@ -84,15 +84,16 @@ func (c *checks) host(s *HostState) {
 	}
 	switch id, _, _ := f.member(); {
 	case id != "" && id != c.cluster:
-		c.fail(fmt.Sprintf("it is in another cluster already, %q", cmp.Or(f.Status.GetClusterName(), id)),
+		c.fail(fmt.Sprintf("it is already in another cluster, %q", cmp.Or(f.Status.GetClusterName(), id)),
 			"remove it from there: orch bootstrap --reset with an inventory of this host alone")
 	case f.PortTaken && f.Status == nil && s.Role == api.RoleEngine:
-		c.fail(fmt.Sprintf("port %d is taken, and not by orch", o.Port), "end that program, or --port another")
+		c.fail(fmt.Sprintf("port %d is taken, and not by orch", o.Port),
+			"stop that program, or choose another port with --port")
 	}
 	c.docker(f)
 	if f.Disk < minDisk {
 		c.fail(fmt.Sprintf("only %d MiB are free for %s", f.Disk>>20, o.DataDir),
-			"free 1 GiB, or --data-dir on another disk")
+			"free 1 GiB, or choose another disk with --data-dir")
 	}
 	if f.Memory < minMemory {
 		c.warn(fmt.Sprintf("it has %d MiB of memory", f.Memory>>20), "orch itself takes about 60 MiB")
@@ -122,7 +123,7 @@ func (c *checks) docker(f *Facts) {
 	case o.InstallDocker:
 		c.fail("Docker is missing, and so is a known package manager", "install Docker by hand")
 	case o.RequireDocker:
-		c.fail(silent, "install or start it, or --install-docker")
+		c.fail(silent, "install or start it, or use --install-docker")
 	case f.DockerInstalled == dockerEngine:
 		c.warn(silent, processesOnly+"--install-docker starts it")
 	default:
@@ -141,13 +142,13 @@ func colon(text string) string {
 // unique checks that a host has a name and an address, and shares neither.
 func (c *checks) unique(s *HostState) {
 	if s.Name == "" {
-		c.fail(fmt.Sprintf("its host name %q is not valid for a node", s.Facts.Hostname), "name= on its line")
+		c.fail(fmt.Sprintf("its host name %q is not valid for a node", s.Facts.Hostname), "add name= to its line")
 	}
 	if s.address() == "" {
-		c.fail("its address for other hosts is unknown", "addr= on its line")
+		c.fail("its address for other hosts is unknown", "add addr= to its line")
 	} else if loopback(s.address()) && len(c.all) > 1 {
 		c.fail("other hosts can't reach it at "+s.address(),
-			"addr= on its line, with an address that the other hosts reach")
+			"add addr= to its line, with an address that the other hosts reach")
 	}
 	for _, other := range c.all {
 		if other == s || other.Facts == nil {
@@ -156,10 +157,10 @@ func (c *checks) unique(s *HostState) {
 		switch {
 		case s.address() != "" && s.address() == other.address():
 			c.fail(fmt.Sprintf("it has the address of %s (%s), %s", other, other.Source, s.address()),
-				"is it the same host twice? else addr=")
+				"is it the same host twice? If not, add addr= to its line")
 		case s.Name != "" && s.Name == other.Name:
 			c.fail(fmt.Sprintf("two hosts are called %q: %s and %s", s.Name, s.Source, other.Source),
-				"name= on their lines")
+				"add name= to their lines")
 		case s.Facts.Machine != "" && s.Facts.Machine == other.Facts.Machine:
 			c.warn("it has the machine id of "+other.String(),
 				"a copied disk? rm /etc/machine-id; systemd-machine-id-setup")
@@ -178,12 +179,12 @@ func (c *checks) paths(s *HostState) {
 		case result == "" || result == pathOK:
 		case result == pathUnknown || result == pathRefused:
 			if e.use == "" {
-				c.warn(fmt.Sprintf("it could not be tried whether it reaches engine %s at %s (no python3 or perl)",
+				c.warn(fmt.Sprintf("cannot check whether it reaches engine %s at %s (no python3 or perl)",
 					e.host, at), "")
 			}
 		case e.use == "":
 			c.fail(fmt.Sprintf("it does not reach engine %s at %s: %s", e.host, at, result),
-				"open the port in firewalls and security groups, or addr= another address of "+e.host.String())
+				"open the port in firewalls and security groups, or set addr= to another address of "+e.host.String())
 		default:
 			protocol := strings.ToUpper(e.protocol)
 			c.warn(fmt.Sprintf("it does not reach %s at %s %s: %s; %s", e.host, protocol, at, result, e.use),

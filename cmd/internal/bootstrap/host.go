@@ -44,10 +44,10 @@ func parseHost(words []string) (*Host, []error) {
 		key, value, ok := strings.Cut(word, "=")
 		switch {
 		case !ok:
-			fail("%q: want key=value: one host a line, then %s", word, strings.Join(keys, "=, ")+"K=V")
+			fail("%q: want key=value: one host per line, then %s", word, strings.Join(keys, "=, ")+"K=V")
 			continue
 		case given[key]:
-			fail("%s= is there twice", key)
+			fail("%s= is given twice", key)
 		case value == "" && !strings.HasPrefix(key, keyLabel):
 			fail("%s= has no value", key)
 			continue
@@ -71,7 +71,7 @@ func parseHost(words []string) (*Host, []error) {
 		case key == keyAddr:
 			h.Addr = strings.Trim(value, "[]")
 			if _, _, err := net.SplitHostPort(value); err == nil && !isIP(h.Addr) {
-				fail("addr=%s: without a port; --port sets the engines'", value)
+				fail("addr=%s: leave out the port; --port sets the engines' port", value)
 			}
 		case key == keyHostKey:
 			h.HostKey = strings.TrimSuffix(value, "=")
@@ -89,7 +89,7 @@ func parseHost(words []string) (*Host, []error) {
 			}
 			h.Labels[name] = value
 		default:
-			fail("unknown key %q%s; known are %s", key, suggestion(key, keys), strings.Join(keys, "=, ")+"K=")
+			fail("unknown key %q%s; valid keys are %s", key, suggestion(key, keys), strings.Join(keys, "=, ")+"K=")
 		}
 	}
 	return h, errs

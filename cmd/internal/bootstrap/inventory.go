@@ -54,7 +54,7 @@ func Read(ctx context.Context, path string, stdin io.Reader) ([]*Host, error) {
 	r := &reader{ctx: ctx, stdin: stdin}
 	hosts := r.file(path, "", 0)
 	if len(r.errs) == 0 && len(hosts) == 0 {
-		return nil, fmt.Errorf("%s names no host: write one a line, [user@]host [role=engine|worker] [name=…]", path)
+		return nil, fmt.Errorf("%s names no host: write one per line, [user@]host [role=engine|worker] [name=…]", path)
 	}
 	return hosts, errors.Join(r.errs...)
 }

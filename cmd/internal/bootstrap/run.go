@@ -83,7 +83,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		switch {
 		case name == "" || name == r.Cluster:
 		case r.explicit:
-			return nil, fmt.Errorf("the hosts are in cluster %q already, not %q: omit --cluster, or --reset them first",
+			return nil, fmt.Errorf("the hosts are already in cluster %q, not %q: omit --cluster, or --reset them first",
 				name, r.Cluster)
 		default:
 			r.Cluster = name

@@ -311,10 +311,10 @@ func TestCheck(t *testing.T) {
 		"worker's port": {func(p pair) { p.f.PortTaken, p.a.Role = true, api.RoleAgent }, ""},
 		"other cluster": {func(p pair) {
 			p.f.Status = &api.HostStatus{ClusterId: "x", ClusterName: "old"}
-		}, `another cluster already, "old"`},
+		}, `already in another cluster, "old"`},
 		"stopped in other cluster": {func(p pair) {
 			p.f.Identity = &identity{ClusterID: "x"}
-		}, `another cluster already, "x"`},
+		}, `already in another cluster, "x"`},
 
 		"clock":        {func(p pair) { p.f.Skew = time.Minute }, "its clock is 1m0s ahead of the others"},
 		"our clock":    {func(p pair) { p.f.Skew, p.b.Facts.Skew = time.Hour, time.Hour }, ""},
@@ -323,7 +323,7 @@ func TestCheck(t *testing.T) {
 		"cgroups":      {func(p pair) { p.f.Cgroup = "none" }, "warning: it has no cgroups"},
 		"boot":         {func(p pair) { p.f.Init = "none" }, "orch-supervise start"},
 		"tools":        {func(p pair) { p.f.Helpers = nil }, "no sha256sum"},
-		"no name":      {func(p pair) { p.a.Name, p.f.Hostname = "", "ä" }, "name= on its line"},
+		"no name":      {func(p pair) { p.a.Name, p.f.Hostname = "", "ä" }, "add name= to its line"},
 		"same name":    {func(p pair) { p.b.Name = "a" }, `two hosts are called "a": hosts:1 and hosts:2`},
 		"same address": {func(p pair) { p.b.Addr = p.a.Addr }, "the same host twice?"},
 		"same machine": {func(p pair) {
@@ -334,7 +334,7 @@ func TestCheck(t *testing.T) {
 		"engine reached": {path("tcp/10.0.0.2:4747", pathOK), ""},
 		"engine unreachable": {path("tcp/10.0.0.2:4747", "no answer within 5 s"),
 			"does not reach engine b at 10.0.0.2:4747: no answer"},
-		"engine not tried": {path("tcp/10.0.0.2:4747", pathRefused), "warning: it could not be tried"},
+		"engine not tried": {path("tcp/10.0.0.2:4747", pathRefused), "warning: cannot check whether"},
 		"tasks unreachable": {path("tcp/10.0.0.2:4748", "no answer within 5 s"),
 			"warning: it does not reach b at TCP 10.0.0.2:4748: no answer within 5 s; " +
 				"published ports don't reach its tasks from there | allow TCP to port 4748 in firewalls"},

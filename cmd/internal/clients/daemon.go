@@ -77,7 +77,7 @@ func CheckStandalone(f *datadir.Folder) error {
 	if s, err := f.Settings(); err != nil || s.Advertise == "" {
 		return err
 	}
-	return fmt.Errorf("this host is node %q of cluster %q, and its orch doesn't run: start its unit, or `orch agent`",
+	return fmt.Errorf("this host is node %q of cluster %q, and its orch isn't running: start its unit, or `orch agent`",
 		m.Name, m.ClusterName)
 }
 
@@ -115,7 +115,7 @@ func WaitForDaemon(ctx context.Context, dir string, ready func(*api.HostStatus) 
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return nil, ctx.Err()
 			}
-			text := fmt.Sprintf("orch's process %s on this machine does not get ready", pid)
+			text := fmt.Sprintf("orch's process %s on this machine is not becoming ready", pid)
 			if why != "" {
 				text += ": " + why
 			}
