@@ -19,6 +19,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/socket"
 	"orch/cmd/internal/sshexec"
+	"orch/cmd/internal/version"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/internal/atomicfile"
@@ -94,7 +95,8 @@ func (f *bootstrapFlags) flags(cmd *cobra.Command) {
 		"ask for the sudo password once (default $ORCH_SUDO_PASSWORD)")
 	f.binaries = map[string]*string{}
 	for _, arch := range []string{"amd64", "arm64"} {
-		f.binaries[arch] = flags.String("binary-"+arch, "", "orch binary for hosts of this architecture, a `file`")
+		f.binaries[arch] = flags.String("binary-"+arch, "",
+			"orch binary for hosts of this architecture, a `file` (default: the one installed with this orch)")
 	}
 	flags.StringVarP(&f.output, "output", "o", "text", "text, or json: a line for each event")
 }
@@ -148,18 +150,17 @@ func (f *bootstrapFlags) prepare(cmd *cobra.Command, inventory string) (*bootstr
 	return p, nil
 }
 
-// loadBinaries reads the binary to upload for each architecture. For this machine's, it defaults to this program.
+// loadBinaries reads the binary to upload for each architecture. It defaults to the one that belongs to this program.
 func (f *bootstrapFlags) loadBinaries() error {
 	self, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("cannot find this binary, to upload it: %w", err)
 	}
-	if *f.binaries[runtime.GOARCH] == "" && runtime.GOOS == "linux" {
-		*f.binaries[runtime.GOARCH] = self
-	}
-	f.Binaries = map[string]*bootstrap.Binary{}
+	installed := bootstrap.Installation{Path: self, OS: runtime.GOOS, Arch: runtime.GOARCH, Build: version.Current()}
+	f.Binaries, f.Unavailable = map[string]*bootstrap.Binary{}, map[string]error{}
 	for arch, path := range f.binaries {
 		if *path == "" {
+			f.Binaries[arch], f.Unavailable[arch] = installed.Binary(arch)
 			continue
 		}
 		b, is, err := bootstrap.LoadBinary(*path)
