@@ -8,6 +8,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/version"
 	"orch/cmd/orch/cluster"
 	"orch/cmd/orch/deploy"
 	"orch/cmd/orch/inside"
@@ -66,7 +67,10 @@ func newRoot(args ...string) *cobra.Command {
 
 // versionInfo is the output of `orch version -o json`.
 type versionInfo struct {
-	Version    string `json:"version"`
+	Version    string `json:"version"` // with the commit, as nodes report it
+	Release    string `json:"release"`
+	Commit     string `json:"commit"`
+	Modified   bool   `json:"modified"`
 	CommandSet uint32 `json:"command_set"` // the newest one that this binary supports
 }
 
@@ -78,7 +82,9 @@ func versionCommand() *cobra.Command {
 			if err := cli.CheckOutput(output, "text", "json"); err != nil || output == "text" {
 				return cli.Report(cmd, err, "orch %s", cli.Version)
 			}
-			return json.NewEncoder(cmd.OutOrStdout()).Encode(versionInfo{cli.Version, state.CommandSet})
+			b := version.Current()
+			info := versionInfo{b.String(), b.Release, b.Commit, b.Modified, state.CommandSet}
+			return json.NewEncoder(cmd.OutOrStdout()).Encode(info)
 		},
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, or json: with the newest command set it supports")
