@@ -26,7 +26,7 @@ var announcers = []struct {
 }{
 	// These change the cluster of the context in use, or show what would change there.
 	{announceCurrent, []string{
-		"run", "run-once", "plan", "rebalance", "ui",
+		"run", "deploy", "rollback", "run-once", "plan", "rebalance", "ui",
 		"cluster autolock", "cluster ca rotate", "cluster login off", "cluster login set", "cluster token",
 		"cluster ui link", "cluster ui off", "cluster ui on",
 		"job cancel", "job run",
@@ -61,7 +61,7 @@ var announcers = []struct {
 	{nil, []string{"agent", "engine", "host", "cluster ui serve"}},
 	// These only read from a cluster.
 	{nil, []string{
-		"audit", "events", "explain", "logs", "metrics", "port-forward", "ps", "stats", "top",
+		"audit", "doctor", "events", "explain", "logs", "metrics", "port-forward", "ps", "stats", "status", "top",
 		"cluster backup", "cluster doctor", "cluster info", "cluster login file", "cluster unlock-key",
 		"config inspect", "config ls", "job history", "job ls", "network check", "network inspect", "network ls",
 		"node inspect", "node ls", "node ps", "operator ls", "rollout inspect", "rollout ls", "rollout watch",

@@ -11,6 +11,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/shellwords"
+	"orch/internal/sizelimit"
 	"orch/internal/spelling"
 	"orch/playbooks"
 )
@@ -95,6 +96,6 @@ func hasText(path, text string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() != int64(len(text)) {
 		return false
 	}
-	b, err := os.ReadFile(path)
+	b, err := sizelimit.Text.ReadFile(path)
 	return err == nil && string(b) == text
 }

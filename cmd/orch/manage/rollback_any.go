@@ -13,7 +13,8 @@ import (
 // rollbackCommand is `orch stack rollback` or `orch service rollback`, depending on its argument.
 func rollbackCommand() *cobra.Command {
 	cmd, service := stackRollback(), serviceRollback()
-	cmd.Use, cmd.Short = "rollback STACK [RELEASE] | STACK/SERVICE", "Roll a stack or a service back to an earlier release"
+	cmd.Use = "rollback STACK [RELEASE] | STACK/SERVICE"
+	cmd.Short = "Roll a stack or a service back to an earlier release"
 	cmd.Long += "\n\nThis is the same as `orch stack rollback` or, with STACK/SERVICE, as\n`orch service rollback`."
 	cmd.Example = "  orch rollback shop\n  orch rollback shop 3\n  orch rollback shop/web"
 	rollBackStack := cmd.RunE
