@@ -15,7 +15,8 @@ import (
 
 // dialect has words that this field has a common word for: start, roll back, notify, continue.
 var dialect = regexp.MustCompile(`(?i)\b(begin|begins|begun|anew|taken back|takes back|mended|there is none|` +
-	`tell|tells|told|goes on|is no \w+ of|hears|gets to know)\b`)
+	`tell|tells|told|goes on|is no \w+ of|hears|gets to know|that of|is to have|` +
+	`one a line|leads the requests|findings are wrong)\b`)
 
 // documentDialect has the words of dialect that documents avoid, too.
 var documentDialect = regexp.MustCompile(`(?i)\b(begin|begins|begun|anew|taken back|takes back|mended|there is none)\b`)

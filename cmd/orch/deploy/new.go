@@ -74,7 +74,7 @@ func writeStarter(cmd *cobra.Command, file string) error {
 	}
 	err := createFile(path, strings.NewReplacer("NAME", name, "FILE", path).Replace(starter))
 	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("%s exists already: choose another name", path)
+		return fmt.Errorf("%s already exists: choose another name", path)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write the playbook: %w", err)

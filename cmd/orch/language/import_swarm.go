@@ -22,7 +22,8 @@ func importSwarm() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "swarm [STACK]", Short: "Convert the stacks of a Docker Swarm to playbooks",
 		Long: `Convert a stack of a running Docker Swarm to a playbook and print it, or write
-playbooks for all stacks with -o. Services without a stack become the stack "` + swarm.Alone + `".
+playbooks for all stacks with -o. Services without a stack become the stack
+"` + swarm.Alone + `".
 
 It uses the docker CLI, which must be connected to a manager: DOCKER_HOST or
 DOCKER_CONTEXT choose one. Nothing in the Swarm changes.
