@@ -13,7 +13,14 @@ func limitMemory(bytes uint64) error {
 	if raceEnabled {
 		return nil // the race detector's shadow memory is far larger
 	}
-	return syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: bytes, Max: bytes})
+	limit := syscall.Rlimit{Cur: bytes, Max: bytes}
+	if err := syscall.Setrlimit(syscall.RLIMIT_DATA, &limit); err != nil {
+		return err
+	}
+	if err := syscall.Getrlimit(syscall.RLIMIT_DATA, &limit); err != nil || limit.Cur != bytes {
+		go watchMemory(bytes) // qemu-user accepts the limit and ignores it
+	}
+	return nil
 }
 
 // start starts a child that ends with its parent. For the kernel, the parent is the

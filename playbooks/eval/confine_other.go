@@ -2,9 +2,19 @@
 
 package eval
 
-import "os/exec"
+import (
+	"os"
+	"os/exec"
+)
 
-// limitMemory does nothing: here, only Eval monitors the heap.
-func limitMemory(uint64) error { return nil }
+// limitMemory limits the memory of this process, a child, and ends it with its parent. macOS has no limit that covers
+// Go's heap, and no signal for the death of a parent, so the child watches both itself.
+func limitMemory(bytes uint64) error {
+	if !raceEnabled {
+		go watchMemory(bytes)
+	}
+	go watchParent(os.Getppid())
+	return nil
+}
 
 func start(cmd *exec.Cmd) (done func(), err error) { return func() {}, cmd.Start() }

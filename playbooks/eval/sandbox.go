@@ -29,7 +29,7 @@ import (
 type Sandbox struct {
 	MaxTime time.Duration // time limit, after which a child is killed; 0: 10 s
 	// MaxMemory limits a child's data (RLIMIT_DATA), in bytes; 0: 512 MiB.
-	// On systems without such a limit, only the heap is monitored.
+	// On systems without such a limit, the child monitors its own memory.
 	MaxMemory uint64
 }
 
@@ -153,10 +153,13 @@ func outOfMemory(stderr string) bool {
 	return false
 }
 
+// ownProgram is the running program on Linux, even after an upgrade has replaced its file. cmd/e2e/arm64 links in a
+// script that starts the emulator.
+var ownProgram = "/proc/self/exe"
+
 func executable() (string, error) {
-	// This is the running program even after an upgrade has replaced its file.
-	if _, err := os.Stat("/proc/self/exe"); err == nil {
-		return "/proc/self/exe", nil
+	if _, err := os.Stat(ownProgram); err == nil {
+		return ownProgram, nil
 	}
 	return os.Executable()
 }

@@ -17,6 +17,9 @@ func TestMain(m *testing.M) {
 	if IsChild(os.Args) {
 		ChildMain(Program{})
 	}
+	if len(os.Args) == 2 && watched[os.Args[1]] != nil {
+		watched[os.Args[1]]()
+	}
 	os.Exit(m.Run())
 }
 
