@@ -226,6 +226,19 @@ func TestNothingIsWrittenOutsideTheTarget(t *testing.T) {
 	}
 }
 
+func TestAHardLinkToASymbolicLinkDoesNotFollowIt(t *testing.T) {
+	dir := folder(t, "secret=1 to/")
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	must(t, w.WriteHeader(&tar.Header{Name: "a/", Typeflag: tar.TypeDir, Mode: 0o755}),
+		w.WriteHeader(&tar.Header{Name: "a/l", Typeflag: tar.TypeSymlink, Linkname: "../../secret"}),
+		w.WriteHeader(&tar.Header{Name: "a/h", Typeflag: tar.TypeLink, Linkname: "a/l"}), w.Close())
+	must(t, Receive(&archive, "a", dir+"/to", Owners{}))
+	if got := list(t, dir); got != "secret=1 to/ to/a/ to/a/h>../../secret to/a/l>../../secret" {
+		t.Error(got)
+	}
+}
+
 func TestSplit(t *testing.T) {
 	for p, want := range map[string][2]string{
 		"/": {"/", "."}, "/etc": {"/", "etc"}, "/etc/": {"/", "etc"}, "/etc/.": {"/etc/.", "."}, "x": {".", "x"},

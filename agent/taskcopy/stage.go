@@ -118,7 +118,8 @@ func (s *stage) addFile(h *tar.Header, content io.Reader) error {
 		if !ok {
 			return errOutside(h.Linkname)
 		}
-		err = os.Link(first, f.temporary)
+		// On macOS, os.Link would follow a symbolic link of the archive to a file outside of it.
+		err = unix.Linkat(unix.AT_FDCWD, first, unix.AT_FDCWD, f.temporary, 0)
 	case tar.TypeSymlink:
 		if err = os.Symlink(h.Linkname, f.temporary); err == nil {
 			err = setOwner(s.ownerFor(h, old), func(uid, gid int) error { return os.Lchown(f.temporary, uid, gid) })

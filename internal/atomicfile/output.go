@@ -87,5 +87,6 @@ func isStream(path string) bool {
 	}
 	_, err = os.Readlink(path)
 	isDescriptor := err == nil && (strings.HasPrefix(path, "/dev/") || strings.HasPrefix(path, "/proc/"))
+	isDescriptor = isDescriptor || strings.HasPrefix(path, "/dev/fd/") // not a link on macOS
 	return isDescriptor || !info.Mode().IsRegular()
 }

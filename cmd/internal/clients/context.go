@@ -50,7 +50,7 @@ func ConfigDir() (string, error) {
 	if dir := os.Getenv("ORCH_CONFIG"); dir != "" {
 		return filepath.Abs(dir)
 	}
-	dir, err := os.UserConfigDir()
+	dir, err := userConfigDir()
 	if err != nil {
 		return "", fmt.Errorf("cannot find a folder for contexts: %w; set ORCH_CONFIG", err)
 	}

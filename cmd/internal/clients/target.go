@@ -26,6 +26,9 @@ func CurrentTarget() (Target, error) {
 	}
 	var t Target
 	if name == "" {
+		if !CanHost() {
+			return Target{}, ErrNeedsLinux
+		}
 		t = LocalTarget()
 	} else if t, err = ContextTarget(name); err != nil {
 		return Target{}, err

@@ -41,9 +41,6 @@ func NewLogger(out io.Writer) *slog.Logger {
 
 // StartDaemon runs this program with args in the background and waits until it runs or is locked.
 func StartDaemon(ctx context.Context, dir string, args ...string) (*api.HostStatus, error) {
-	if err := CheckPlatform(); err != nil {
-		return nil, err
-	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot create the data folder: %w", err)
 	}

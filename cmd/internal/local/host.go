@@ -75,9 +75,6 @@ func Start(ctx context.Context, o Options) (*Host, error) {
 // Launch runs this machine's engine and agent until Close. If the machine is in no cluster, it creates a cluster of
 // one.
 func Launch(ctx context.Context, o Options) (h *Host, err error) {
-	if err := CheckPlatform(); err != nil {
-		return nil, err
-	}
 	dir, err := clients.DataDir()
 	if err != nil {
 		return nil, err

@@ -9,14 +9,6 @@ import (
 	"orch/cmd/internal/clients"
 )
 
-// CheckPlatform returns an error if this machine can't run a cluster.
-func CheckPlatform() error {
-	if clients.CanHost() {
-		return nil
-	}
-	return clients.ErrNeedsLinux
-}
-
 // LinuxOnly marks a command, with its subcommands, that works on this machine's node. On other systems, it stays in the
 // help, and fails with the reason before it checks its arguments.
 func LinuxOnly(cmd *cobra.Command) *cobra.Command {

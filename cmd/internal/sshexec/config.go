@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,6 +50,8 @@ const (
 type configuration struct {
 	files []*ssh_config.Config
 	fails string // why Go's parser can't read a file; empty: it can
+	// keychain is set on macOS, whose ssh can take the passphrases of keys from the keychain.
+	keychain bool
 }
 
 // readConfiguration reads file, or, if that is empty, ~/.ssh/config and
@@ -58,7 +61,7 @@ func readConfiguration(file string) (*configuration, error) {
 	if file == "" {
 		paths = []string{expand("~/.ssh/config"), "/etc/ssh/ssh_config"}
 	}
-	c := &configuration{}
+	c := &configuration{keychain: runtime.GOOS == "darwin"}
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		if errors.Is(err, os.ErrNotExist) && file == "" {
@@ -206,6 +209,9 @@ func (c *configuration) lookup(name, alias string, port int) *target {
 func (c *configuration) beyond(alias string, t *target) string {
 	if c.fails != "" {
 		return c.fails
+	}
+	if c.keychain && yes(c.get(alias, "UseKeychain")) {
+		return "ssh's configuration has UseKeychain yes"
 	}
 	for _, key := range []string{
 		"ProxyCommand", "PKCS11Provider", "KnownHostsCommand", "CanonicalizeHostname", "RevokedHostKeys",

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -104,14 +106,19 @@ func cutTask(id string) (slot string, attempt bool) {
 	return slot, attempt
 }
 
+// linuxSignals has the signals that are passed on, with their numbers in a task. macOS numbers some differently.
+var linuxSignals = map[os.Signal]int32{
+	syscall.SIGHUP: 1, syscall.SIGINT: 2, syscall.SIGQUIT: 3, syscall.SIGUSR1: 10, syscall.SIGUSR2: 12,
+	syscall.SIGTERM: 15,
+}
+
 // passSignals passes signals to the command until stop is called. With a terminal, keys such as Ctrl-C are part of the
 // input, and a signal is for orch itself: it closes interrupted.
 func passSignals(l *tunnels.Link, terminal bool) (interrupted <-chan struct{}, stop func()) {
 	gaveUp := make(chan struct{})
 	signal.Reset(os.Interrupt, syscall.SIGTERM) // main would end this process
 	signals, done := make(chan os.Signal, 16), make(chan struct{})
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1,
-		syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGPIPE)
+	signal.Notify(signals, append(slices.Collect(maps.Keys(linuxSignals)), syscall.SIGWINCH, syscall.SIGPIPE)...)
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer close(done)
@@ -135,7 +142,7 @@ func passSignals(l *tunnels.Link, terminal bool) (interrupted <-chan struct{}, s
 				close(gaveUp)
 				return
 			default:
-				err = l.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Signal{Signal: int32(s.(syscall.Signal))}})
+				err = l.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Signal{Signal: linuxSignals[s]}})
 			}
 			if err != nil {
 				return // the tunnel has ended

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -136,7 +138,14 @@ func (w *testWatch) follow(watcher *fsnotify.Watcher, paths []string) error {
 		}
 	}
 	for _, folder := range slices.Sorted(maps.Keys(folders)) {
-		if err := watcher.Add(folder); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := watcher.Add(folder)
+		if errors.Is(err, fs.ErrNotExist) {
+			// On macOS, each file is watched by itself, and a dangling link leaves those after it unwatched.
+			if _, missing := os.Stat(folder); missing != nil || runtime.GOOS == "linux" {
+				continue
+			}
+		}
+		if err != nil {
 			return fmt.Errorf("cannot watch %s: %w", relative(folder), err)
 		}
 	}
