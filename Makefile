@@ -61,10 +61,18 @@ bin/demo: FORCE
 check: lint build ## gofmt, vet, staticcheck and the fast tests: before each commit
 	ORCH_TEST_BIN=$(CURDIR)/bin go test -short -vet=off -p 4 ./...
 
+# $(call cross-vet,OS,ARCH) vets the packages that orch links on another platform, with their tests. The tests of
+# cmd/orch itself need Linux, so its other files are named.
+cross-vet = export GOOS=$(1) GOARCH=$(2) CGO_ENABLED=0; \
+	go vet $$(go list -deps ./cmd/orch | grep '^orch/' | grep -vx orch/cmd/orch) && \
+	go vet $$(go list -f '{{range .GoFiles}}cmd/orch/{{.}} {{end}}' ./cmd/orch)
+
 lint:
 	@unformatted=$$(gofmt -l agent builtins cmd engine internal playbooks); \
 	if [ -n "$$unformatted" ]; then echo "gofmt these (make fmt):"; echo "$$unformatted"; exit 1; fi
 	go vet ./... $(REPLACED)
+	$(call cross-vet,darwin,arm64)
+	$(call cross-vet,linux,arm64)
 	go tool staticcheck ./... $(REPLACED)
 
 # The packages whose tests start hosts, a browser, the demo's databases or virtual machines.

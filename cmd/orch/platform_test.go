@@ -109,5 +109,7 @@ func TestWithoutAContextOnMacOS(t *testing.T) {
 		require.ErrorIs(t, err, clients.ErrNeedsLinux, line)
 		require.Empty(t, out, line)
 	}
+	out, err := executeLine(t, "plan "+playbook)
+	require.Contains(t, out, "everything is new", err)
 	require.NoDirExists(t, home)
 }

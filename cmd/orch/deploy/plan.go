@@ -98,7 +98,8 @@ const noCluster = "No cluster runs here: everything is new."
 func planFor(cmd *cobra.Command, r *eval.Result, dir string) (plan *api.Plan, cluster string, err error) {
 	ctx := cmd.Context()
 	client, err := clients.Connect(ctx)
-	if errors.Is(err, clients.ErrNoCluster) && !errors.Is(err, clients.ErrDaemonDied) {
+	if errors.Is(err, clients.ErrNoCluster) && !errors.Is(err, clients.ErrDaemonDied) ||
+		errors.Is(err, clients.ErrNeedsLinux) {
 		return &api.Plan{Stack: r.Spec.Name, Changes: spec.Changes(nil, r.Spec), Spec: r.Spec}, "", nil
 	}
 	if err != nil {
