@@ -28,7 +28,7 @@ import (
 // UDP ports of vxlan on every node. They differ from the standard one, which other programs use.
 const (
 	// PlainPort is for networks that aren't encrypted.
-	PlainPort = 4750
+	PlainPort = api.PlainNetworkPort
 	// EncryptedPort is only admitted from the mesh.
 	EncryptedPort = 4751
 )

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"orch/engine/api"
 )
 
 // Values of Firewall.Kind, as firewall.sh prints them.
@@ -64,13 +66,13 @@ func (c *checks) firewall(s *HostState) {
 	}
 	c.findings = append(c.findings, Finding{
 		Host: s.Host, Text: fw.Kind + " blocks incoming connections by default",
-		Fix: "open orch's ports with the commands below", Commands: fw.commands(s.endpoints(c.o), c.o.Port+3, peers),
+		Fix: "open orch's ports with the commands below", Commands: fw.commands(s.endpoints(c.o), peers),
 	})
 }
 
 // commands returns those that open endpoints to everybody, as they authenticate their clients, among which are
 // operators and hosts behind NAT. The UDP port of unencrypted networks doesn't, so it is opened only to peers.
-func (fw Firewall) commands(endpoints []endpoint, unencrypted int, peers []string) []string {
+func (fw Firewall) commands(endpoints []endpoint, peers []string) []string {
 	var all []string
 	slices.SortFunc(endpoints, func(a, b endpoint) int { return cmp.Compare(a.port, b.port) })
 	for _, e := range endpoints {
@@ -78,7 +80,7 @@ func (fw Firewall) commands(endpoints []endpoint, unencrypted int, peers []strin
 	}
 	for _, peer := range peers {
 		if ip := net.ParseIP(peer); ip != nil {
-			all = append(all, fw.allow(udp, strconv.Itoa(unencrypted), ip, peer))
+			all = append(all, fw.allow(udp, strconv.Itoa(api.PlainNetworkPort), ip, peer))
 		}
 	}
 	switch fw.Kind {
