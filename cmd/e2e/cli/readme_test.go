@@ -17,14 +17,14 @@ import (
 var sights = map[string]e2e.Sight{
 	"orch new hello.star":  {Shows: "`orch run hello.star` deploys it"},
 	"orch run web.star":    {Shows: `Converged after(?s:.*)Running until Ctrl-C`, Follows: true},
-	"orch run -d web.star": {Shows: `Converged after`},
+	"orch deploy web.star": {Shows: `Converged after`},
 	"orch ps":              {Shows: `shop/web.3#\d+ +running +yes`},
-	"orch plan web.star --set image=nginx:1.31": {Shows: `nginx:1.30"\] -> .*nginx:1.31"`, Code: 3},
-	"orch run web.star --set image=nginx:1.31":  {Shows: `Converged after`},
-	"orch logs -f shop":                         {Shows: `shop/web.1#\d+ +\| serving nginx:1.31`, Follows: true},
-	"orch service scale shop/web=5":             {Shows: `web: running 5/5`},
-	"orch stack rollback shop":                  {Shows: `which repeats release`},
-	"orch down":                                 {Shows: `The cluster on this machine is stopped`},
+	"orch plan web.star --set image=nginx:1.31":   {Shows: `nginx:1.30"\] -> .*nginx:1.31"`, Code: 3},
+	"orch deploy web.star --set image=nginx:1.31": {Shows: `Converged after`},
+	"orch logs -f shop":                           {Shows: `shop/web.1#\d+ +\| serving nginx:1.31`, Follows: true},
+	"orch service scale shop/web=5":               {Shows: `web: running 5/5`},
+	"orch rollback shop":                          {Shows: `which repeats release`},
+	"orch down":                                   {Shows: `The cluster on this machine is stopped`},
 
 	"orch run web.star --keep":            {Shows: `release \d+ is unchanged`, First: "orch run -d web.star --yes"},
 	"orch service restart shop/web":       {Shows: `Converged after`},
@@ -58,7 +58,7 @@ var sights = map[string]e2e.Sight{
 	"orch doc":                {Shows: `service`},
 	"orch doc service":        {Shows: `depends_on`},
 	"orch doc --html public/": {Shows: `public/index.html`},
-	"orch params web.star":    {Shows: `image +.*nginx:1.30.*what to serve with`},
+	"orch params web.star":    {Shows: `image +.*nginx:1.30.*the web server's image`},
 	"orch fmt web.star":       {},
 	"orch lint web.star":      {},
 	"orch test":               {Shows: `2 passed`},
@@ -116,7 +116,7 @@ func TestReadme(t *testing.T) {
 	r.write("readme_test.star", simulated)
 	r.write("token.txt", "one")
 	r.write("new.txt", "two")
-	r.Walk(t, sights, r.types, "## A tour", "# Operations", "# Playbooks", "# Releases and rollouts", "# Secrets")
+	r.Walk(t, sights, r.types, "## A playbook", "# Operations", "# Playbooks", "# Releases and rollouts", "# Secrets")
 }
 
 // reader runs what the README shows.
