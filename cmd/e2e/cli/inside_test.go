@@ -24,8 +24,8 @@ func forwards(c *e2e.Local, args ...string) (address string, stop func()) {
 	lines := bufio.NewScanner(stderr)
 	for lines.Scan() && address == "" {
 		words := strings.Fields(lines.Text())
-		if len(words) > 2 && words[2] == "leads" {
-			address = words[1]
+		if len(words) > 2 && words[1] == "Forwarding" {
+			address = words[2]
 			break
 		}
 	}
