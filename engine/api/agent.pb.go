@@ -2013,6 +2013,9 @@ type Ask struct {
 	//	*Ask_Address
 	//	*Ask_Tunnel
 	//	*Ask_Usage
+	//	*Ask_Prefetch
+	//	*Ask_Supply
+	//	*Ask_Images
 	What          isAsk_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2125,6 +2128,33 @@ func (x *Ask) GetUsage() *UsageQuery {
 	return nil
 }
 
+func (x *Ask) GetPrefetch() *PrefetchQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_Prefetch); ok {
+			return x.Prefetch
+		}
+	}
+	return nil
+}
+
+func (x *Ask) GetSupply() *SupplyQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_Supply); ok {
+			return x.Supply
+		}
+	}
+	return nil
+}
+
+func (x *Ask) GetImages() *NodeImagesQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_Images); ok {
+			return x.Images
+		}
+	}
+	return nil
+}
+
 type isAsk_What interface {
 	isAsk_What()
 }
@@ -2157,6 +2187,18 @@ type Ask_Usage struct {
 	Usage *UsageQuery `protobuf:"bytes,8,opt,name=usage,proto3,oneof"`
 }
 
+type Ask_Prefetch struct {
+	Prefetch *PrefetchQuery `protobuf:"bytes,9,opt,name=prefetch,proto3,oneof"`
+}
+
+type Ask_Supply struct {
+	Supply *SupplyQuery `protobuf:"bytes,10,opt,name=supply,proto3,oneof"`
+}
+
+type Ask_Images struct {
+	Images *NodeImagesQuery `protobuf:"bytes,11,opt,name=images,proto3,oneof"`
+}
+
 func (*Ask_Traffic) isAsk_What() {}
 
 func (*Ask_Check) isAsk_What() {}
@@ -2171,6 +2213,12 @@ func (*Ask_Tunnel) isAsk_What() {}
 
 func (*Ask_Usage) isAsk_What() {}
 
+func (*Ask_Prefetch) isAsk_What() {}
+
+func (*Ask_Supply) isAsk_What() {}
+
+func (*Ask_Images) isAsk_What() {}
+
 type Answer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2182,6 +2230,7 @@ type Answer struct {
 	Address       string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"` // host:port
 	Usage         *NodeUsage             `protobuf:"bytes,8,opt,name=usage,proto3" json:"usage,omitempty"`
 	VolumeWork    []*VolumeWork          `protobuf:"bytes,9,rep,name=volume_work,json=volumeWork,proto3" json:"volume_work,omitempty"` // what the node is copying now
+	Images        []*NodeImage           `protobuf:"bytes,10,rep,name=images,proto3" json:"images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2275,6 +2324,13 @@ func (x *Answer) GetUsage() *NodeUsage {
 func (x *Answer) GetVolumeWork() []*VolumeWork {
 	if x != nil {
 		return x.VolumeWork
+	}
+	return nil
+}
+
+func (x *Answer) GetImages() []*NodeImage {
+	if x != nil {
+		return x.Images
 	}
 	return nil
 }
@@ -2655,7 +2711,10 @@ type ImageQuery struct {
 	// Another node asks the registry, so this one only reports its own image. Older agents ask anyway.
 	LocalOnly bool `protobuf:"varint,3,opt,name=local_only,json=localOnly,proto3" json:"local_only,omitempty"`
 	// Send only requests that registries don't count as pulls. Older agents ignore this.
-	Unmetered     bool `protobuf:"varint,4,opt,name=unmetered,proto3" json:"unmetered,omitempty"`
+	Unmetered bool   `protobuf:"varint,4,opt,name=unmetered,proto3" json:"unmetered,omitempty"`
+	Stack     string `protobuf:"bytes,5,opt,name=stack,proto3" json:"stack,omitempty"` // for messages
+	// The stack's login for the image's registry, as the node may have no task of the stack yet, and so can't ask for it.
+	Credential    *RegistryCredential `protobuf:"bytes,6,opt,name=credential,proto3" json:"credential,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2716,6 +2775,20 @@ func (x *ImageQuery) GetUnmetered() bool {
 		return x.Unmetered
 	}
 	return false
+}
+
+func (x *ImageQuery) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+func (x *ImageQuery) GetCredential() *RegistryCredential {
+	if x != nil {
+		return x.Credential
+	}
+	return nil
 }
 
 type ImageDigest struct {
@@ -4247,7 +4320,7 @@ var File_engine_api_agent_proto protoreflect.FileDescriptor
 
 const file_engine_api_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x16engine/api/agent.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/node.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x17engine/api/volume.proto\"\x9b\x03\n" +
+	"\x16engine/api/agent.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/node.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x17engine/api/volume.proto\"\x9b\x03\n" +
 	"\fAgentMessage\x12&\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0e.orch.v1.HelloH\x00R\x05hello\x122\n" +
 	"\theartbeat\x18\x02 \x01(\v2\x12.orch.v1.HeartbeatH\x00R\theartbeat\x12/\n" +
@@ -4444,7 +4517,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
 	"\rInFlightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x8c\x03\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xb8\x04\n" +
 	"\x03Ask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\atraffic\x18\x02 \x01(\v2\x15.orch.v1.TrafficQueryH\x00R\atraffic\x12+\n" +
@@ -4453,8 +4526,12 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\avolumes\x18\x05 \x01(\v2\x14.orch.v1.VolumeQueryB\x04\x88\xb5\x18\x05H\x00R\avolumes\x127\n" +
 	"\aaddress\x18\x06 \x01(\v2\x15.orch.v1.AddressQueryB\x04\x88\xb5\x18\x05H\x00R\aaddress\x126\n" +
 	"\x06tunnel\x18\a \x01(\v2\x16.orch.v1.TunnelRequestB\x04\x88\xb5\x18\x06H\x00R\x06tunnel\x121\n" +
-	"\x05usage\x18\b \x01(\v2\x13.orch.v1.UsageQueryB\x04\x88\xb5\x18\x06H\x00R\x05usageB\x06\n" +
-	"\x04what\"\x80\x03\n" +
+	"\x05usage\x18\b \x01(\v2\x13.orch.v1.UsageQueryB\x04\x88\xb5\x18\x06H\x00R\x05usage\x12:\n" +
+	"\bprefetch\x18\t \x01(\v2\x16.orch.v1.PrefetchQueryB\x04\x88\xb5\x18\vH\x00R\bprefetch\x124\n" +
+	"\x06supply\x18\n" +
+	" \x01(\v2\x14.orch.v1.SupplyQueryB\x04\x88\xb5\x18\vH\x00R\x06supply\x128\n" +
+	"\x06images\x18\v \x01(\v2\x18.orch.v1.NodeImagesQueryB\x04\x88\xb5\x18\vH\x00R\x06imagesB\x06\n" +
+	"\x04what\"\xb2\x03\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -4465,7 +4542,9 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\aaddress\x18\a \x01(\tB\x04\x88\xb5\x18\x05R\aaddress\x12.\n" +
 	"\x05usage\x18\b \x01(\v2\x12.orch.v1.NodeUsageB\x04\x88\xb5\x18\x06R\x05usage\x12:\n" +
 	"\vvolume_work\x18\t \x03(\v2\x13.orch.v1.VolumeWorkB\x04\x88\xb5\x18\vR\n" +
-	"volumeWork\"<\n" +
+	"volumeWork\x120\n" +
+	"\x06images\x18\n" +
+	" \x03(\v2\x12.orch.v1.NodeImageB\x04\x88\xb5\x18\vR\x06images\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"c\n" +
@@ -4498,14 +4577,18 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04B\x04\x88\xb5\x18\vR\x05index\x12-\n" +
 	"\x04held\x18\x02 \x03(\v2\x13.orch.v1.HostVolumeB\x04\x88\xb5\x18\vR\x04held\x12 \n" +
 	"\bruntimes\x18\x03 \x03(\tB\x04\x88\xb5\x18\vR\bruntimes\x12-\n" +
-	"\x04work\x18\x04 \x03(\v2\x13.orch.v1.VolumeWorkB\x04\x88\xb5\x18\vR\x04work\"\x7f\n" +
+	"\x04work\x18\x04 \x03(\v2\x13.orch.v1.VolumeWorkB\x04\x88\xb5\x18\vR\x04work\"\xde\x01\n" +
 	"\n" +
 	"ImageQuery\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x12\n" +
 	"\x04pull\x18\x02 \x01(\tR\x04pull\x12#\n" +
 	"\n" +
 	"local_only\x18\x03 \x01(\bB\x04\x88\xb5\x18\vR\tlocalOnly\x12\"\n" +
-	"\tunmetered\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\tunmetered\"\xc9\x01\n" +
+	"\tunmetered\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\tunmetered\x12\x1a\n" +
+	"\x05stack\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x05stack\x12A\n" +
+	"\n" +
+	"credential\x18\x06 \x01(\v2\x1b.orch.v1.RegistryCredentialB\x04\x88\xb5\x18\vR\n" +
+	"credential\"\xc9\x01\n" +
 	"\vImageDigest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12\x18\n" +
@@ -4720,9 +4803,14 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*RouteSpec)(nil),             // 67: orch.v1.RouteSpec
 	(*HostPort)(nil),              // 68: orch.v1.HostPort
 	(*TunnelRequest)(nil),         // 69: orch.v1.TunnelRequest
-	(*VolumeWork)(nil),            // 70: orch.v1.VolumeWork
-	(*Volume)(nil),                // 71: orch.v1.Volume
-	(*HealthCheck)(nil),           // 72: orch.v1.HealthCheck
+	(*PrefetchQuery)(nil),         // 70: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 71: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 72: orch.v1.NodeImagesQuery
+	(*VolumeWork)(nil),            // 73: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 74: orch.v1.NodeImage
+	(*Volume)(nil),                // 75: orch.v1.Volume
+	(*RegistryCredential)(nil),    // 76: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 77: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,  // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
@@ -4785,43 +4873,48 @@ var file_engine_api_agent_proto_depIdxs = []int32{
 	21, // 57: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
 	69, // 58: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
 	30, // 59: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	29, // 60: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	38, // 61: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	27, // 62: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	23, // 63: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	32, // 64: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	70, // 65: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	63, // 66: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	71, // 67: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	23, // 68: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	70, // 69: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	72, // 70: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	58, // 71: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	58, // 72: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	63, // 73: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	63, // 74: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	33, // 75: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	35, // 76: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	31, // 77: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	36, // 78: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	34, // 79: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	31, // 80: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	63, // 81: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	58, // 82: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	63, // 83: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	43, // 84: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	63, // 85: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	46, // 86: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	63, // 87: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,  // 88: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	45, // 89: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,  // 90: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	47, // 91: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	90, // [90:92] is the sub-list for method output_type
-	88, // [88:90] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	70, // 60: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	71, // 61: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	72, // 62: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	29, // 63: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	38, // 64: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	27, // 65: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	23, // 66: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	32, // 67: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	73, // 68: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	74, // 69: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	63, // 70: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	75, // 71: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	23, // 72: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	73, // 73: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	76, // 74: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	77, // 75: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	58, // 76: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	58, // 77: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	63, // 78: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	63, // 79: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	33, // 80: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	35, // 81: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	31, // 82: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	36, // 83: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	34, // 84: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	31, // 85: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	63, // 86: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	58, // 87: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	63, // 88: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	43, // 89: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	63, // 90: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	46, // 91: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	63, // 92: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,  // 93: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	45, // 94: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,  // 95: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	47, // 96: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	95, // [95:97] is the sub-list for method output_type
+	93, // [93:95] is the sub-list for method input_type
+	93, // [93:93] is the sub-list for extension type_name
+	93, // [93:93] is the sub-list for extension extendee
+	0,  // [0:93] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -4831,8 +4924,10 @@ func file_engine_api_agent_proto_init() {
 	}
 	file_engine_api_since_proto_init()
 	file_engine_api_spec_proto_init()
+	file_engine_api_image_proto_init()
 	file_engine_api_ingress_proto_init()
 	file_engine_api_node_proto_init()
+	file_engine_api_registry_proto_init()
 	file_engine_api_state_proto_init()
 	file_engine_api_tunnel_proto_init()
 	file_engine_api_policy_proto_init()
@@ -4869,6 +4964,9 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Address)(nil),
 		(*Ask_Tunnel)(nil),
 		(*Ask_Usage)(nil),
+		(*Ask_Prefetch)(nil),
+		(*Ask_Supply)(nil),
+		(*Ask_Images)(nil),
 	}
 	file_engine_api_agent_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}

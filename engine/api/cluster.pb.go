@@ -308,6 +308,7 @@ type PlanRequest struct {
 	Bundle        *Bundle                `protobuf:"bytes,1,opt,name=bundle,proto3" json:"bundle,omitempty"`
 	ParamsJson    string                 `protobuf:"bytes,2,opt,name=params_json,json=paramsJson,proto3" json:"params_json,omitempty"`
 	Secrets       []*GivenSecret         `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	Builds        []*BuiltImages         `protobuf:"bytes,4,rep,name=builds,proto3" json:"builds,omitempty"` // one for each build of the playbook
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -359,6 +360,13 @@ func (x *PlanRequest) GetParamsJson() string {
 func (x *PlanRequest) GetSecrets() []*GivenSecret {
 	if x != nil {
 		return x.Secrets
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetBuilds() []*BuiltImages {
+	if x != nil {
+		return x.Builds
 	}
 	return nil
 }
@@ -424,6 +432,7 @@ type Plan struct {
 	Images        []*ResolvedImage       `protobuf:"bytes,12,rep,name=images,proto3" json:"images,omitempty"`   // tags that were resolved for this plan
 	Broken        []string               `protobuf:"bytes,13,rep,name=broken,proto3" json:"broken,omitempty"`   // what services of other stacks would lack: refused without force
 	Volumes       []*PlannedVolume       `protobuf:"bytes,14,rep,name=volumes,proto3" json:"volumes,omitempty"` // the copies that exist of the stack's volumes and folders
+	Builds        []*PlannedBuild        `protobuf:"bytes,15,rep,name=builds,proto3" json:"builds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -556,6 +565,90 @@ func (x *Plan) GetVolumes() []*PlannedVolume {
 	return nil
 }
 
+func (x *Plan) GetBuilds() []*PlannedBuild {
+	if x != nil {
+		return x.Builds
+	}
+	return nil
+}
+
+// PlannedBuild is a build of a plan, with the images that the release would run.
+type PlannedBuild struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`         // as in TaskSpec.image
+	Services      []string               `protobuf:"bytes,3,rep,name=services,proto3" json:"services,omitempty"` // names
+	Images        []*Image               `protobuf:"bytes,4,rep,name=images,proto3" json:"images,omitempty"`     // without their configurations
+	Unbuilt       []string               `protobuf:"bytes,5,rep,name=unbuilt,proto3" json:"unbuilt,omitempty"`   // as in BuiltImages
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlannedBuild) Reset() {
+	*x = PlannedBuild{}
+	mi := &file_engine_api_cluster_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlannedBuild) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlannedBuild) ProtoMessage() {}
+
+func (x *PlannedBuild) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlannedBuild.ProtoReflect.Descriptor instead.
+func (*PlannedBuild) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *PlannedBuild) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *PlannedBuild) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PlannedBuild) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *PlannedBuild) GetImages() []*Image {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+func (x *PlannedBuild) GetUnbuilt() []string {
+	if x != nil {
+		return x.Unbuilt
+	}
+	return nil
+}
+
 // PlannedVolume is a copy of a volume, or a folder, that a release would find instead of creating it.
 type PlannedVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -572,7 +665,7 @@ type PlannedVolume struct {
 
 func (x *PlannedVolume) Reset() {
 	*x = PlannedVolume{}
-	mi := &file_engine_api_cluster_proto_msgTypes[6]
+	mi := &file_engine_api_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +677,7 @@ func (x *PlannedVolume) String() string {
 func (*PlannedVolume) ProtoMessage() {}
 
 func (x *PlannedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[6]
+	mi := &file_engine_api_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +690,7 @@ func (x *PlannedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedVolume.ProtoReflect.Descriptor instead.
 func (*PlannedVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PlannedVolume) GetId() string {
@@ -664,7 +757,7 @@ type PlannedRollout struct {
 
 func (x *PlannedRollout) Reset() {
 	*x = PlannedRollout{}
-	mi := &file_engine_api_cluster_proto_msgTypes[7]
+	mi := &file_engine_api_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +769,7 @@ func (x *PlannedRollout) String() string {
 func (*PlannedRollout) ProtoMessage() {}
 
 func (x *PlannedRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[7]
+	mi := &file_engine_api_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +782,7 @@ func (x *PlannedRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedRollout.ProtoReflect.Descriptor instead.
 func (*PlannedRollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PlannedRollout) GetService() string {
@@ -749,7 +842,7 @@ type PlannedTask struct {
 
 func (x *PlannedTask) Reset() {
 	*x = PlannedTask{}
-	mi := &file_engine_api_cluster_proto_msgTypes[8]
+	mi := &file_engine_api_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +854,7 @@ func (x *PlannedTask) String() string {
 func (*PlannedTask) ProtoMessage() {}
 
 func (x *PlannedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[8]
+	mi := &file_engine_api_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +867,7 @@ func (x *PlannedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedTask.ProtoReflect.Descriptor instead.
 func (*PlannedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PlannedTask) GetSlot() string {
@@ -834,13 +927,14 @@ type ApplyRequest struct {
 	Keep          bool           `protobuf:"varint,9,opt,name=keep,proto3" json:"keep,omitempty"`        // keep the stack's current parameters and replica counts
 	Replace       bool           `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"` // even if the stack was deployed from a file with another name
 	Secrets       []*GivenSecret `protobuf:"bytes,11,rep,name=secrets,proto3" json:"secrets,omitempty"`  // of those with a source; without one, a secret keeps its value
+	Builds        []*BuiltImages `protobuf:"bytes,12,rep,name=builds,proto3" json:"builds,omitempty"`    // one for each build of the playbook
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[9]
+	mi := &file_engine_api_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +946,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[9]
+	mi := &file_engine_api_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +959,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ApplyRequest) GetBundle() *Bundle {
@@ -945,6 +1039,13 @@ func (x *ApplyRequest) GetSecrets() []*GivenSecret {
 	return nil
 }
 
+func (x *ApplyRequest) GetBuilds() []*BuiltImages {
+	if x != nil {
+		return x.Builds
+	}
+	return nil
+}
+
 type ApplyResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
@@ -965,7 +1066,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[10]
+	mi := &file_engine_api_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -977,7 +1078,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[10]
+	mi := &file_engine_api_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -990,7 +1091,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ApplyResponse) GetStack() string {
@@ -1091,7 +1192,7 @@ type ResolvedImage struct {
 
 func (x *ResolvedImage) Reset() {
 	*x = ResolvedImage{}
-	mi := &file_engine_api_cluster_proto_msgTypes[11]
+	mi := &file_engine_api_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1103,7 +1204,7 @@ func (x *ResolvedImage) String() string {
 func (*ResolvedImage) ProtoMessage() {}
 
 func (x *ResolvedImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[11]
+	mi := &file_engine_api_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1116,7 +1217,7 @@ func (x *ResolvedImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedImage.ProtoReflect.Descriptor instead.
 func (*ResolvedImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ResolvedImage) GetImage() string {
@@ -1164,7 +1265,7 @@ type WatchStackRequest struct {
 
 func (x *WatchStackRequest) Reset() {
 	*x = WatchStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[12]
+	mi := &file_engine_api_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1176,7 +1277,7 @@ func (x *WatchStackRequest) String() string {
 func (*WatchStackRequest) ProtoMessage() {}
 
 func (x *WatchStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[12]
+	mi := &file_engine_api_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1189,7 +1290,7 @@ func (x *WatchStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStackRequest.ProtoReflect.Descriptor instead.
 func (*WatchStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WatchStackRequest) GetStack() string {
@@ -1226,7 +1327,7 @@ type StackStatus struct {
 
 func (x *StackStatus) Reset() {
 	*x = StackStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[13]
+	mi := &file_engine_api_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1339,7 @@ func (x *StackStatus) String() string {
 func (*StackStatus) ProtoMessage() {}
 
 func (x *StackStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[13]
+	mi := &file_engine_api_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1352,7 @@ func (x *StackStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackStatus.ProtoReflect.Descriptor instead.
 func (*StackStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StackStatus) GetStack() string {
@@ -1367,7 +1468,7 @@ type ServiceStatus struct {
 
 func (x *ServiceStatus) Reset() {
 	*x = ServiceStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[14]
+	mi := &file_engine_api_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1480,7 @@ func (x *ServiceStatus) String() string {
 func (*ServiceStatus) ProtoMessage() {}
 
 func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[14]
+	mi := &file_engine_api_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1493,7 @@ func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceStatus.ProtoReflect.Descriptor instead.
 func (*ServiceStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ServiceStatus) GetName() string {
@@ -1571,7 +1672,7 @@ type ListStacksRequest struct {
 
 func (x *ListStacksRequest) Reset() {
 	*x = ListStacksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[15]
+	mi := &file_engine_api_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1684,7 @@ func (x *ListStacksRequest) String() string {
 func (*ListStacksRequest) ProtoMessage() {}
 
 func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[15]
+	mi := &file_engine_api_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1697,7 @@ func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksRequest.ProtoReflect.Descriptor instead.
 func (*ListStacksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 type ListStacksResponse struct {
@@ -1608,7 +1709,7 @@ type ListStacksResponse struct {
 
 func (x *ListStacksResponse) Reset() {
 	*x = ListStacksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[16]
+	mi := &file_engine_api_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1721,7 @@ func (x *ListStacksResponse) String() string {
 func (*ListStacksResponse) ProtoMessage() {}
 
 func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[16]
+	mi := &file_engine_api_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1734,7 @@ func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksResponse.ProtoReflect.Descriptor instead.
 func (*ListStacksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListStacksResponse) GetStacks() []*StackStatus {
@@ -1652,7 +1753,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[17]
+	mi := &file_engine_api_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1664,7 +1765,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[17]
+	mi := &file_engine_api_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1677,7 +1778,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListReleasesRequest) GetStack() string {
@@ -1696,7 +1797,7 @@ type ListReleasesResponse struct {
 
 func (x *ListReleasesResponse) Reset() {
 	*x = ListReleasesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	mi := &file_engine_api_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1809,7 @@ func (x *ListReleasesResponse) String() string {
 func (*ListReleasesResponse) ProtoMessage() {}
 
 func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	mi := &file_engine_api_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1822,7 @@ func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesResponse.ProtoReflect.Descriptor instead.
 func (*ListReleasesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListReleasesResponse) GetReleases() []*Release {
@@ -1744,7 +1845,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[19]
+	mi := &file_engine_api_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1857,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[19]
+	mi := &file_engine_api_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1870,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListTasksRequest) GetStack() string {
@@ -1819,7 +1920,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[20]
+	mi := &file_engine_api_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1831,7 +1932,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[20]
+	mi := &file_engine_api_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1844,7 +1945,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -1896,7 +1997,7 @@ type TaskSummary struct {
 
 func (x *TaskSummary) Reset() {
 	*x = TaskSummary{}
-	mi := &file_engine_api_cluster_proto_msgTypes[21]
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1908,7 +2009,7 @@ func (x *TaskSummary) String() string {
 func (*TaskSummary) ProtoMessage() {}
 
 func (x *TaskSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[21]
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1921,7 +2022,7 @@ func (x *TaskSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSummary.ProtoReflect.Descriptor instead.
 func (*TaskSummary) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TaskSummary) GetId() string {
@@ -2017,7 +2118,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2029,7 +2130,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2042,7 +2143,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListServicesRequest) GetStack() string {
@@ -2061,7 +2162,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2174,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2187,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListServicesResponse) GetStacks() []*StackStatus {
@@ -2104,7 +2205,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2217,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2230,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 type ListNodesResponse struct {
@@ -2143,7 +2244,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2155,7 +2256,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2168,7 +2269,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListNodesResponse) GetNodes() []*Node {
@@ -2203,7 +2304,7 @@ type GetUsageRequest struct {
 
 func (x *GetUsageRequest) Reset() {
 	*x = GetUsageRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2316,7 @@ func (x *GetUsageRequest) String() string {
 func (*GetUsageRequest) ProtoMessage() {}
 
 func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2329,7 @@ func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetUsageRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetUsageRequest) GetStack() string {
@@ -2262,7 +2363,7 @@ type GetUsageResponse struct {
 
 func (x *GetUsageResponse) Reset() {
 	*x = GetUsageResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2375,7 @@ func (x *GetUsageResponse) String() string {
 func (*GetUsageResponse) ProtoMessage() {}
 
 func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2388,7 @@ func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageResponse.ProtoReflect.Descriptor instead.
 func (*GetUsageResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetUsageResponse) GetNodes() map[string]*NodeUsage {
@@ -2312,7 +2413,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2324,7 +2425,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2337,7 +2438,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 type GetMetricsResponse struct {
@@ -2349,7 +2450,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2462,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2475,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetMetricsResponse) GetText() []byte {
@@ -2392,7 +2493,7 @@ type ListNetworksRequest struct {
 
 func (x *ListNetworksRequest) Reset() {
 	*x = ListNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2404,7 +2505,7 @@ func (x *ListNetworksRequest) String() string {
 func (*ListNetworksRequest) ProtoMessage() {}
 
 func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2417,7 +2518,7 @@ func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksRequest.ProtoReflect.Descriptor instead.
 func (*ListNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 type ListNetworksResponse struct {
@@ -2429,7 +2530,7 @@ type ListNetworksResponse struct {
 
 func (x *ListNetworksResponse) Reset() {
 	*x = ListNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2542,7 @@ func (x *ListNetworksResponse) String() string {
 func (*ListNetworksResponse) ProtoMessage() {}
 
 func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2555,7 @@ func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksResponse.ProtoReflect.Descriptor instead.
 func (*ListNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListNetworksResponse) GetNetworks() []*NetworkStatus {
@@ -2476,7 +2577,7 @@ type NetworkStatus struct {
 
 func (x *NetworkStatus) Reset() {
 	*x = NetworkStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2589,7 @@ func (x *NetworkStatus) String() string {
 func (*NetworkStatus) ProtoMessage() {}
 
 func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2602,7 @@ func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkStatus.ProtoReflect.Descriptor instead.
 func (*NetworkStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *NetworkStatus) GetNetwork() *Network {
@@ -2537,7 +2638,7 @@ type NetworkMember struct {
 
 func (x *NetworkMember) Reset() {
 	*x = NetworkMember{}
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2650,7 @@ func (x *NetworkMember) String() string {
 func (*NetworkMember) ProtoMessage() {}
 
 func (x *NetworkMember) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2663,7 @@ func (x *NetworkMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkMember.ProtoReflect.Descriptor instead.
 func (*NetworkMember) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NetworkMember) GetId() string {
@@ -2602,7 +2703,7 @@ type CheckNetworksRequest struct {
 
 func (x *CheckNetworksRequest) Reset() {
 	*x = CheckNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2614,7 +2715,7 @@ func (x *CheckNetworksRequest) String() string {
 func (*CheckNetworksRequest) ProtoMessage() {}
 
 func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2627,7 +2728,7 @@ func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksRequest.ProtoReflect.Descriptor instead.
 func (*CheckNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CheckNetworksRequest) GetFrom() string {
@@ -2646,7 +2747,7 @@ type CheckNetworksResponse struct {
 
 func (x *CheckNetworksResponse) Reset() {
 	*x = CheckNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2759,7 @@ func (x *CheckNetworksResponse) String() string {
 func (*CheckNetworksResponse) ProtoMessage() {}
 
 func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2772,7 @@ func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksResponse.ProtoReflect.Descriptor instead.
 func (*CheckNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CheckNetworksResponse) GetFindings() []*Finding {
@@ -2693,7 +2794,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2705,7 +2806,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2718,7 +2819,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListVolumesRequest) GetStack() string {
@@ -2759,7 +2860,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2771,7 +2872,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2784,7 +2885,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeStatus {
@@ -2822,7 +2923,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2834,7 +2935,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2847,7 +2948,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *VolumeStatus) GetId() string {
@@ -2937,7 +3038,7 @@ type RemoveVolumeRequest struct {
 
 func (x *RemoveVolumeRequest) Reset() {
 	*x = RemoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2949,7 +3050,7 @@ func (x *RemoveVolumeRequest) String() string {
 func (*RemoveVolumeRequest) ProtoMessage() {}
 
 func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2962,7 +3063,7 @@ func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RemoveVolumeRequest) GetVolume() string {
@@ -2991,7 +3092,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3003,7 +3104,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3016,7 +3117,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RemoveVolumeResponse) GetNodes() []string {
@@ -3060,7 +3161,7 @@ type VolumeRequest struct {
 
 func (x *VolumeRequest) Reset() {
 	*x = VolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3072,7 +3173,7 @@ func (x *VolumeRequest) String() string {
 func (*VolumeRequest) ProtoMessage() {}
 
 func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3085,7 +3186,7 @@ func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRequest.ProtoReflect.Descriptor instead.
 func (*VolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *VolumeRequest) GetVolume() string {
@@ -3126,7 +3227,7 @@ type VolumeResponse struct {
 
 func (x *VolumeResponse) Reset() {
 	*x = VolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3138,7 +3239,7 @@ func (x *VolumeResponse) String() string {
 func (*VolumeResponse) ProtoMessage() {}
 
 func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3151,7 +3252,7 @@ func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeResponse.ProtoReflect.Descriptor instead.
 func (*VolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *VolumeResponse) GetVolumes() []*Volume {
@@ -3180,7 +3281,7 @@ type MoveVolumeRequest struct {
 
 func (x *MoveVolumeRequest) Reset() {
 	*x = MoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3192,7 +3293,7 @@ func (x *MoveVolumeRequest) String() string {
 func (*MoveVolumeRequest) ProtoMessage() {}
 
 func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3205,7 +3306,7 @@ func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*MoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MoveVolumeRequest) GetVolume() string {
@@ -3250,7 +3351,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3262,7 +3363,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3275,7 +3376,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *VolumeMove) GetOperation() string {
@@ -3322,7 +3423,7 @@ type WatchVolumeOperationRequest struct {
 
 func (x *WatchVolumeOperationRequest) Reset() {
 	*x = WatchVolumeOperationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3435,7 @@ func (x *WatchVolumeOperationRequest) String() string {
 func (*WatchVolumeOperationRequest) ProtoMessage() {}
 
 func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3448,7 @@ func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchVolumeOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchVolumeOperationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *WatchVolumeOperationRequest) GetOperation() string {
@@ -3370,7 +3471,7 @@ type VolumeOperationStatus struct {
 
 func (x *VolumeOperationStatus) Reset() {
 	*x = VolumeOperationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3382,7 +3483,7 @@ func (x *VolumeOperationStatus) String() string {
 func (*VolumeOperationStatus) ProtoMessage() {}
 
 func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3395,7 +3496,7 @@ func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperationStatus.ProtoReflect.Descriptor instead.
 func (*VolumeOperationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VolumeOperationStatus) GetVolumes() []*Volume {
@@ -3435,7 +3536,7 @@ type InspectServiceRequest struct {
 
 func (x *InspectServiceRequest) Reset() {
 	*x = InspectServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3447,7 +3548,7 @@ func (x *InspectServiceRequest) String() string {
 func (*InspectServiceRequest) ProtoMessage() {}
 
 func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3460,7 +3561,7 @@ func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceRequest.ProtoReflect.Descriptor instead.
 func (*InspectServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *InspectServiceRequest) GetService() string {
@@ -3483,7 +3584,7 @@ type InspectServiceResponse struct {
 
 func (x *InspectServiceResponse) Reset() {
 	*x = InspectServiceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3495,7 +3596,7 @@ func (x *InspectServiceResponse) String() string {
 func (*InspectServiceResponse) ProtoMessage() {}
 
 func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3508,7 +3609,7 @@ func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceResponse.ProtoReflect.Descriptor instead.
 func (*InspectServiceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *InspectServiceResponse) GetService() *Service {
@@ -3557,7 +3658,7 @@ type SetStackRequest struct {
 
 func (x *SetStackRequest) Reset() {
 	*x = SetStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3569,7 +3670,7 @@ func (x *SetStackRequest) String() string {
 func (*SetStackRequest) ProtoMessage() {}
 
 func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3582,7 +3683,7 @@ func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackRequest.ProtoReflect.Descriptor instead.
 func (*SetStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetStackRequest) GetName() string {
@@ -3614,7 +3715,7 @@ type SetStackResponse struct {
 
 func (x *SetStackResponse) Reset() {
 	*x = SetStackResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3626,7 +3727,7 @@ func (x *SetStackResponse) String() string {
 func (*SetStackResponse) ProtoMessage() {}
 
 func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3639,7 +3740,7 @@ func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackResponse.ProtoReflect.Descriptor instead.
 func (*SetStackResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 type RollbackStackRequest struct {
@@ -3655,7 +3756,7 @@ type RollbackStackRequest struct {
 
 func (x *RollbackStackRequest) Reset() {
 	*x = RollbackStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3667,7 +3768,7 @@ func (x *RollbackStackRequest) String() string {
 func (*RollbackStackRequest) ProtoMessage() {}
 
 func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3680,7 +3781,7 @@ func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RollbackStackRequest) GetStack() string {
@@ -3715,7 +3816,7 @@ type ScaleServiceRequest struct {
 
 func (x *ScaleServiceRequest) Reset() {
 	*x = ScaleServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3727,7 +3828,7 @@ func (x *ScaleServiceRequest) String() string {
 func (*ScaleServiceRequest) ProtoMessage() {}
 
 func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3740,7 +3841,7 @@ func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleServiceRequest.ProtoReflect.Descriptor instead.
 func (*ScaleServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ScaleServiceRequest) GetService() string {
@@ -3773,7 +3874,7 @@ type RestartServiceRequest struct {
 
 func (x *RestartServiceRequest) Reset() {
 	*x = RestartServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3785,7 +3886,7 @@ func (x *RestartServiceRequest) String() string {
 func (*RestartServiceRequest) ProtoMessage() {}
 
 func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3798,7 +3899,7 @@ func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartServiceRequest.ProtoReflect.Descriptor instead.
 func (*RestartServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RestartServiceRequest) GetService() string {
@@ -3820,7 +3921,7 @@ type RollbackServiceRequest struct {
 
 func (x *RollbackServiceRequest) Reset() {
 	*x = RollbackServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3832,7 +3933,7 @@ func (x *RollbackServiceRequest) String() string {
 func (*RollbackServiceRequest) ProtoMessage() {}
 
 func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3845,7 +3946,7 @@ func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackServiceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RollbackServiceRequest) GetService() string {
@@ -3872,7 +3973,7 @@ type RemoveServiceRequest struct {
 
 func (x *RemoveServiceRequest) Reset() {
 	*x = RemoveServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3884,7 +3985,7 @@ func (x *RemoveServiceRequest) String() string {
 func (*RemoveServiceRequest) ProtoMessage() {}
 
 func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3897,7 +3998,7 @@ func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RemoveServiceRequest) GetService() string {
@@ -3924,7 +4025,7 @@ type SignalRolloutRequest struct {
 
 func (x *SignalRolloutRequest) Reset() {
 	*x = SignalRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3936,7 +4037,7 @@ func (x *SignalRolloutRequest) String() string {
 func (*SignalRolloutRequest) ProtoMessage() {}
 
 func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3949,7 +4050,7 @@ func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutRequest.ProtoReflect.Descriptor instead.
 func (*SignalRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SignalRolloutRequest) GetService() string {
@@ -3974,7 +4075,7 @@ type SignalRolloutResponse struct {
 
 func (x *SignalRolloutResponse) Reset() {
 	*x = SignalRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3986,7 +4087,7 @@ func (x *SignalRolloutResponse) String() string {
 func (*SignalRolloutResponse) ProtoMessage() {}
 
 func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3999,7 +4100,7 @@ func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutResponse.ProtoReflect.Descriptor instead.
 func (*SignalRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 type ListJobsRequest struct {
@@ -4012,7 +4113,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4024,7 +4125,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4037,7 +4138,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListJobsRequest) GetStack() string {
@@ -4063,7 +4164,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4075,7 +4176,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4088,7 +4189,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListJobsResponse) GetJobs() []*JobStatus {
@@ -4114,7 +4215,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4126,7 +4227,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4139,7 +4240,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *JobStatus) GetId() string {
@@ -4201,7 +4302,7 @@ type RunJobRequest struct {
 
 func (x *RunJobRequest) Reset() {
 	*x = RunJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4213,7 +4314,7 @@ func (x *RunJobRequest) String() string {
 func (*RunJobRequest) ProtoMessage() {}
 
 func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4226,7 +4327,7 @@ func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobRequest.ProtoReflect.Descriptor instead.
 func (*RunJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RunJobRequest) GetJob() string {
@@ -4252,7 +4353,7 @@ type RunJobResponse struct {
 
 func (x *RunJobResponse) Reset() {
 	*x = RunJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4264,7 +4365,7 @@ func (x *RunJobResponse) String() string {
 func (*RunJobResponse) ProtoMessage() {}
 
 func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4277,7 +4378,7 @@ func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobResponse.ProtoReflect.Descriptor instead.
 func (*RunJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RunJobResponse) GetNumber() uint64 {
@@ -4296,7 +4397,7 @@ type CancelJobRequest struct {
 
 func (x *CancelJobRequest) Reset() {
 	*x = CancelJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4308,7 +4409,7 @@ func (x *CancelJobRequest) String() string {
 func (*CancelJobRequest) ProtoMessage() {}
 
 func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4321,7 +4422,7 @@ func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobRequest.ProtoReflect.Descriptor instead.
 func (*CancelJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CancelJobRequest) GetJob() string {
@@ -4340,7 +4441,7 @@ type CancelJobResponse struct {
 
 func (x *CancelJobResponse) Reset() {
 	*x = CancelJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4352,7 +4453,7 @@ func (x *CancelJobResponse) String() string {
 func (*CancelJobResponse) ProtoMessage() {}
 
 func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4365,7 +4466,7 @@ func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobResponse.ProtoReflect.Descriptor instead.
 func (*CancelJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CancelJobResponse) GetNumber() uint64 {
@@ -4384,7 +4485,7 @@ type WatchRolloutRequest struct {
 
 func (x *WatchRolloutRequest) Reset() {
 	*x = WatchRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4396,7 +4497,7 @@ func (x *WatchRolloutRequest) String() string {
 func (*WatchRolloutRequest) ProtoMessage() {}
 
 func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4409,7 +4510,7 @@ func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRolloutRequest.ProtoReflect.Descriptor instead.
 func (*WatchRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WatchRolloutRequest) GetService() string {
@@ -4436,7 +4537,7 @@ type RolloutStatus struct {
 
 func (x *RolloutStatus) Reset() {
 	*x = RolloutStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4448,7 +4549,7 @@ func (x *RolloutStatus) String() string {
 func (*RolloutStatus) ProtoMessage() {}
 
 func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4461,7 +4562,7 @@ func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutStatus.ProtoReflect.Descriptor instead.
 func (*RolloutStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RolloutStatus) GetService() string {
@@ -4537,7 +4638,7 @@ type SlotStatus struct {
 
 func (x *SlotStatus) Reset() {
 	*x = SlotStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4549,7 +4650,7 @@ func (x *SlotStatus) String() string {
 func (*SlotStatus) ProtoMessage() {}
 
 func (x *SlotStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4562,7 +4663,7 @@ func (x *SlotStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotStatus.ProtoReflect.Descriptor instead.
 func (*SlotStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SlotStatus) GetId() string {
@@ -4638,7 +4739,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4650,7 +4751,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4663,7 +4764,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Signal) GetName() string {
@@ -4698,7 +4799,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4710,7 +4811,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4723,7 +4824,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *LogsRequest) GetStack() string {
@@ -4805,7 +4906,7 @@ type PreviewLossRequest struct {
 
 func (x *PreviewLossRequest) Reset() {
 	*x = PreviewLossRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4817,7 +4918,7 @@ func (x *PreviewLossRequest) String() string {
 func (*PreviewLossRequest) ProtoMessage() {}
 
 func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4830,7 +4931,7 @@ func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossRequest.ProtoReflect.Descriptor instead.
 func (*PreviewLossRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *PreviewLossRequest) GetNode() string {
@@ -4851,7 +4952,7 @@ type PreviewLossResponse struct {
 
 func (x *PreviewLossResponse) Reset() {
 	*x = PreviewLossResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4863,7 +4964,7 @@ func (x *PreviewLossResponse) String() string {
 func (*PreviewLossResponse) ProtoMessage() {}
 
 func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4876,7 +4977,7 @@ func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossResponse.ProtoReflect.Descriptor instead.
 func (*PreviewLossResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PreviewLossResponse) GetTasks() []*PlannedTask {
@@ -4909,7 +5010,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4921,7 +5022,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4934,7 +5035,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -4959,7 +5060,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4971,7 +5072,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4984,7 +5085,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Explanation) GetService() string {
@@ -5033,7 +5134,7 @@ type DependencyStatus struct {
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5045,7 +5146,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5058,7 +5159,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -5096,7 +5197,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5108,7 +5209,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5121,7 +5222,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -5170,7 +5271,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5182,7 +5283,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5195,7 +5296,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -5222,7 +5323,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5234,7 +5335,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5247,7 +5348,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -5276,7 +5377,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5288,7 +5389,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5301,7 +5402,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -5341,7 +5442,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5353,7 +5454,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5366,7 +5467,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -5385,7 +5486,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5397,7 +5498,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5410,7 +5511,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -5434,7 +5535,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5446,7 +5547,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5459,7 +5560,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -5512,7 +5613,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5524,7 +5625,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5537,7 +5638,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -5571,7 +5672,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5583,7 +5684,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5596,7 +5697,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -5635,7 +5736,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5647,7 +5748,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5660,7 +5761,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -5758,7 +5859,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5770,7 +5871,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5783,7 +5884,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -5816,7 +5917,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5828,7 +5929,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5841,7 +5942,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -5859,7 +5960,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5871,7 +5972,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5884,7 +5985,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 type ListSecretsResponse struct {
@@ -5896,7 +5997,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5908,7 +6009,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5921,7 +6022,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -5940,7 +6041,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5952,7 +6053,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5965,7 +6066,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -5984,7 +6085,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5996,7 +6097,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6009,7 +6110,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -6028,7 +6129,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6040,7 +6141,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6053,7 +6154,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -6071,7 +6172,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6184,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6197,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 type RotateSecretRequest struct {
@@ -6114,7 +6215,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6126,7 +6227,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6139,7 +6240,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -6188,7 +6289,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6200,7 +6301,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6213,7 +6314,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -6247,7 +6348,7 @@ type StartSecretRotationRequest struct {
 
 func (x *StartSecretRotationRequest) Reset() {
 	*x = StartSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6259,7 +6360,7 @@ func (x *StartSecretRotationRequest) String() string {
 func (*StartSecretRotationRequest) ProtoMessage() {}
 
 func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6272,7 +6373,7 @@ func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *StartSecretRotationRequest) GetName() string {
@@ -6298,7 +6399,7 @@ type StartSecretRotationResponse struct {
 
 func (x *StartSecretRotationResponse) Reset() {
 	*x = StartSecretRotationResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6310,7 +6411,7 @@ func (x *StartSecretRotationResponse) String() string {
 func (*StartSecretRotationResponse) ProtoMessage() {}
 
 func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6323,7 +6424,7 @@ func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationResponse.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *StartSecretRotationResponse) GetRotation() *SecretRotation {
@@ -6342,7 +6443,7 @@ type WatchSecretRotationRequest struct {
 
 func (x *WatchSecretRotationRequest) Reset() {
 	*x = WatchSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6354,7 +6455,7 @@ func (x *WatchSecretRotationRequest) String() string {
 func (*WatchSecretRotationRequest) ProtoMessage() {}
 
 func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6367,7 +6468,7 @@ func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*WatchSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *WatchSecretRotationRequest) GetName() string {
@@ -6387,7 +6488,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6399,7 +6500,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6412,7 +6513,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *SecretRotationStatus) GetRotation() *SecretRotation {
@@ -6438,7 +6539,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6450,7 +6551,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6463,7 +6564,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -6484,7 +6585,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6496,7 +6597,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6509,7 +6610,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -6546,7 +6647,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6558,7 +6659,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6571,7 +6672,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -6618,7 +6719,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6630,7 +6731,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6643,7 +6744,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -6664,7 +6765,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6676,7 +6777,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6689,7 +6790,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -6721,7 +6822,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6733,7 +6834,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6746,7 +6847,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 type RebalanceRequest struct {
@@ -6759,7 +6860,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6771,7 +6872,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6784,7 +6885,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -6811,7 +6912,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6823,7 +6924,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6836,7 +6937,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -6867,7 +6968,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6879,7 +6980,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6892,7 +6993,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Move) GetTaskId() string {
@@ -6941,7 +7042,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6953,7 +7054,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6966,7 +7067,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -7001,7 +7102,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7013,7 +7114,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7026,7 +7127,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -7065,7 +7166,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7077,7 +7178,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7090,7 +7191,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -7150,7 +7251,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7162,7 +7263,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7175,7 +7276,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 type RotateCAResponse struct {
@@ -7186,7 +7287,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7198,7 +7299,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7211,7 +7312,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 type AutolockRequest struct {
@@ -7224,7 +7325,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7236,7 +7337,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7249,7 +7350,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -7275,7 +7376,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7287,7 +7388,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7300,7 +7401,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -7318,7 +7419,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7330,7 +7431,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7343,7 +7444,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 type UnlockKeyResponse struct {
@@ -7355,7 +7456,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7367,7 +7468,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7380,7 +7481,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -7403,7 +7504,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7415,7 +7516,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7428,7 +7529,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -7478,7 +7579,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7490,7 +7591,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7503,7 +7604,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -7542,7 +7643,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7554,7 +7655,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7567,7 +7668,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -7584,7 +7685,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7596,7 +7697,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7609,7 +7710,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -7656,7 +7757,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7668,7 +7769,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7681,7 +7782,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -7699,7 +7800,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7711,7 +7812,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7724,7 +7825,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 type RenewOperatorRequest struct {
@@ -7736,7 +7837,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7748,7 +7849,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7761,7 +7862,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -7788,7 +7889,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7800,7 +7901,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7813,7 +7914,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -7880,7 +7981,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7892,7 +7993,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7905,7 +8006,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 type ListOperatorsResponse struct {
@@ -7917,7 +8018,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8030,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8043,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -7961,7 +8062,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7973,7 +8074,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7986,7 +8087,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -8004,7 +8105,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8016,7 +8117,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8029,7 +8130,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 type BackupRequest struct {
@@ -8040,7 +8141,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8052,7 +8153,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8065,7 +8166,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 type BackupChunk struct {
@@ -8077,7 +8178,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8089,7 +8190,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8102,7 +8203,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -8120,7 +8221,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8132,7 +8233,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8145,7 +8246,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 type ListRoutesResponse struct {
@@ -8157,7 +8258,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8169,7 +8270,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8182,7 +8283,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -8208,7 +8309,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8220,7 +8321,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8233,7 +8334,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -8302,7 +8403,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8314,7 +8415,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8327,7 +8428,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -8402,7 +8503,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8414,7 +8515,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8427,7 +8528,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -8445,7 +8546,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8457,7 +8558,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8470,7 +8571,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 type RenewRouteRequest struct {
@@ -8482,7 +8583,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8494,7 +8595,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8507,7 +8608,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -8525,7 +8626,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8537,7 +8638,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8550,7 +8651,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 type AuditRequest struct {
@@ -8563,7 +8664,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8575,7 +8676,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8588,7 +8689,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -8614,7 +8715,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8626,7 +8727,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8639,7 +8740,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -8664,7 +8765,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8676,7 +8777,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8689,7 +8790,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -8749,7 +8850,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8761,7 +8862,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8774,7 +8875,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 type ListWebhooksRequest struct {
@@ -8785,7 +8886,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8797,7 +8898,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8810,7 +8911,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 type ListWebhooksResponse struct {
@@ -8822,7 +8923,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8834,7 +8935,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8847,7 +8948,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -8866,7 +8967,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8878,7 +8979,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8891,7 +8992,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -8909,7 +9010,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8921,7 +9022,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8934,7 +9035,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 type TestWebhookRequest struct {
@@ -8946,7 +9047,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8958,7 +9059,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8971,7 +9072,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -8989,7 +9090,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9001,7 +9102,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9014,7 +9115,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 type GetRouteSettingsRequest struct {
@@ -9025,7 +9126,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9037,7 +9138,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9050,7 +9151,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -9064,7 +9165,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9076,7 +9177,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9089,7 +9190,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -9127,7 +9228,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9139,7 +9240,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9152,7 +9253,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -9220,7 +9321,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9232,7 +9333,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9245,7 +9346,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -9264,7 +9365,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9276,7 +9377,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9289,7 +9390,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -9303,7 +9404,7 @@ var File_engine_api_cluster_proto protoreflect.FileDescriptor
 
 const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/since.proto\x1a\x17engine/api/volume.proto\"\r\n" +
+	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/since.proto\x1a\x17engine/api/volume.proto\"\r\n" +
 	"\vInfoRequest\"\x8f\x03\n" +
 	"\fInfoResponse\x12*\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterR\acluster\x12\x16\n" +
@@ -9328,14 +9429,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aversion\x18\x06 \x01(\tR\aversion\x120\n" +
 	"\x05heard\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05heard\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x12\x16\n" +
-	"\x06damage\x18\t \x01(\tR\x06damage\"\x87\x01\n" +
+	"\x06damage\x18\t \x01(\tR\x06damage\"\xb5\x01\n" +
 	"\vPlanRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
 	"paramsJson\x12.\n" +
-	"\asecrets\x18\x03 \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\"1\n" +
+	"\asecrets\x18\x03 \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
+	"\x06builds\x18\x04 \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\"1\n" +
 	"\fPlanResponse\x12!\n" +
-	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xfc\x03\n" +
+	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xab\x04\n" +
 	"\x04Plan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12!\n" +
 	"\fbase_release\x18\x02 \x01(\x04R\vbaseRelease\x12\x1b\n" +
@@ -9353,7 +9455,14 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04hash\x18\v \x01(\tR\x04hash\x12.\n" +
 	"\x06images\x18\f \x03(\v2\x16.orch.v1.ResolvedImageR\x06images\x12\x16\n" +
 	"\x06broken\x18\r \x03(\tR\x06broken\x120\n" +
-	"\avolumes\x18\x0e \x03(\v2\x16.orch.v1.PlannedVolumeR\avolumes\"\xa4\x01\n" +
+	"\avolumes\x18\x0e \x03(\v2\x16.orch.v1.PlannedVolumeR\avolumes\x12-\n" +
+	"\x06builds\x18\x0f \x03(\v2\x15.orch.v1.PlannedBuildR\x06builds\"\x92\x01\n" +
+	"\fPlannedBuild\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
+	"\bservices\x18\x03 \x03(\tR\bservices\x12&\n" +
+	"\x06images\x18\x04 \x03(\v2\x0e.orch.v1.ImageR\x06images\x12\x18\n" +
+	"\aunbuilt\x18\x05 \x03(\tR\aunbuilt\"\xa4\x01\n" +
 	"\rPlannedVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -9376,7 +9485,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\breplaces\x18\x04 \x01(\tR\breplaces\x12\x19\n" +
 	"\bhold_why\x18\x05 \x01(\tR\aholdWhy\x12\x1f\n" +
 	"\vawaits_data\x18\x06 \x01(\bR\n" +
-	"awaitsData\"\xf3\x02\n" +
+	"awaitsData\"\xa1\x03\n" +
 	"\fApplyRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
@@ -9390,7 +9499,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04keep\x18\t \x01(\bR\x04keep\x12\x18\n" +
 	"\areplace\x18\n" +
 	" \x01(\bR\areplace\x12.\n" +
-	"\asecrets\x18\v \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\"\x8f\x03\n" +
+	"\asecrets\x18\v \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
+	"\x06builds\x18\f \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\"\x8f\x03\n" +
 	"\rApplyResponse\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -9989,12 +10099,29 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\x9c:\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\xf6A\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
 	"\x05Apply\x12\x15.orch.v1.ApplyRequest\x1a\x16.orch.v1.ApplyResponse\"\x14ҵ\x18\x10\b\x03\x1a\f\n" +
-	"\x03run\x12\x05stack\x12J\n" +
+	"\x03run\x12\x05stack\x12M\n" +
+	"\n" +
+	"FindImages\x12\x1a.orch.v1.FindImagesRequest\x1a\x1b.orch.v1.FindImagesResponse\"\x06ҵ\x18\x02\b\x02\x12J\n" +
+	"\tBeginPush\x12\x19.orch.v1.BeginPushRequest\x1a\x1a.orch.v1.BeginPushResponse\"\x06ҵ\x18\x02\b\x03\x12R\n" +
+	"\tPushLayer\x12\x19.orch.v1.PushLayerRequest\x1a\x1a.orch.v1.PushLayerResponse\"\n" +
+	"ҵ\x18\x06\b\x030\x018\x01(\x010\x01\x12t\n" +
+	"\vCommitImage\x12\x1b.orch.v1.CommitImageRequest\x1a\x1c.orch.v1.CommitImageResponse\"(ҵ\x18$\b\x03\x1a \n" +
+	"\x04push\x12\x18an image of stack $stack0\x01\x12M\n" +
+	"\n" +
+	"ListImages\x12\x1a.orch.v1.ListImagesRequest\x1a\x1b.orch.v1.ListImagesResponse\"\x06ҵ\x18\x02\b\x02\x12Y\n" +
+	"\x0ePlanImagePrune\x12\x1e.orch.v1.PlanImagePruneRequest\x1a\x1f.orch.v1.PlanImagePruneResponse\"\x06ҵ\x18\x02\b\x02\x12a\n" +
+	"\vPruneImages\x12\x1b.orch.v1.PruneImagesRequest\x1a\x1c.orch.v1.PruneImagesResponse\"\x17ҵ\x18\x13\b\x04\x1a\x0f\n" +
+	"\x05prune\x12\x06images\x12x\n" +
+	"\x10PutRegistryLogin\x12 .orch.v1.PutRegistryLoginRequest\x1a!.orch.v1.PutRegistryLoginResponse\"\x1fҵ\x18\x1b\b\x04\x1a\x17\n" +
+	"\x05login\x12\x0eregistry $host\x12g\n" +
+	"\x12ListRegistryLogins\x12\".orch.v1.ListRegistryLoginsRequest\x1a#.orch.v1.ListRegistryLoginsResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12\x82\x01\n" +
+	"\x13DeleteRegistryLogin\x12#.orch.v1.DeleteRegistryLoginRequest\x1a$.orch.v1.DeleteRegistryLoginResponse\" ҵ\x18\x1c\b\x04\x1a\x18\n" +
+	"\x06logout\x12\x0eregistry $host\x12J\n" +
 	"\n" +
 	"WatchStack\x12\x1a.orch.v1.WatchStackRequest\x1a\x14.orch.v1.StackStatus\"\bҵ\x18\x04\b\x02\x10\x010\x01\x12O\n" +
 	"\n" +
@@ -10130,7 +10257,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0fCreateLoginLink\x12\x1f.orch.v1.CreateLoginLinkRequest\x1a .orch.v1.CreateLoginLinkResponse\"1ҵ\x18-\b\x02\x1a)\n" +
 	"\x13create a login link\x12\x12operator $operator\x12X\n" +
 	"\x06Backup\x12\x16.orch.v1.BackupRequest\x1a\x14.orch.v1.BackupChunk\"\x1eҵ\x18\x1a\b\x04\x1a\x16\n" +
-	"\aback up\x12\vthe cluster0\x01B\x15Z\x13orch/engine/api;apiP\x05b\x06proto3"
+	"\aback up\x12\vthe cluster0\x01B\x15Z\x13orch/engine/api;apiP\x06b\x06proto3"
 
 var (
 	file_engine_api_cluster_proto_rawDescOnce sync.Once
@@ -10144,7 +10271,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 166)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 167)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
@@ -10152,506 +10279,553 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*PlanRequest)(nil),                 // 3: orch.v1.PlanRequest
 	(*PlanResponse)(nil),                // 4: orch.v1.PlanResponse
 	(*Plan)(nil),                        // 5: orch.v1.Plan
-	(*PlannedVolume)(nil),               // 6: orch.v1.PlannedVolume
-	(*PlannedRollout)(nil),              // 7: orch.v1.PlannedRollout
-	(*PlannedTask)(nil),                 // 8: orch.v1.PlannedTask
-	(*ApplyRequest)(nil),                // 9: orch.v1.ApplyRequest
-	(*ApplyResponse)(nil),               // 10: orch.v1.ApplyResponse
-	(*ResolvedImage)(nil),               // 11: orch.v1.ResolvedImage
-	(*WatchStackRequest)(nil),           // 12: orch.v1.WatchStackRequest
-	(*StackStatus)(nil),                 // 13: orch.v1.StackStatus
-	(*ServiceStatus)(nil),               // 14: orch.v1.ServiceStatus
-	(*ListStacksRequest)(nil),           // 15: orch.v1.ListStacksRequest
-	(*ListStacksResponse)(nil),          // 16: orch.v1.ListStacksResponse
-	(*ListReleasesRequest)(nil),         // 17: orch.v1.ListReleasesRequest
-	(*ListReleasesResponse)(nil),        // 18: orch.v1.ListReleasesResponse
-	(*ListTasksRequest)(nil),            // 19: orch.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),           // 20: orch.v1.ListTasksResponse
-	(*TaskSummary)(nil),                 // 21: orch.v1.TaskSummary
-	(*ListServicesRequest)(nil),         // 22: orch.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),        // 23: orch.v1.ListServicesResponse
-	(*ListNodesRequest)(nil),            // 24: orch.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),           // 25: orch.v1.ListNodesResponse
-	(*GetUsageRequest)(nil),             // 26: orch.v1.GetUsageRequest
-	(*GetUsageResponse)(nil),            // 27: orch.v1.GetUsageResponse
-	(*GetMetricsRequest)(nil),           // 28: orch.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),          // 29: orch.v1.GetMetricsResponse
-	(*ListNetworksRequest)(nil),         // 30: orch.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),        // 31: orch.v1.ListNetworksResponse
-	(*NetworkStatus)(nil),               // 32: orch.v1.NetworkStatus
-	(*NetworkMember)(nil),               // 33: orch.v1.NetworkMember
-	(*CheckNetworksRequest)(nil),        // 34: orch.v1.CheckNetworksRequest
-	(*CheckNetworksResponse)(nil),       // 35: orch.v1.CheckNetworksResponse
-	(*ListVolumesRequest)(nil),          // 36: orch.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),         // 37: orch.v1.ListVolumesResponse
-	(*VolumeStatus)(nil),                // 38: orch.v1.VolumeStatus
-	(*RemoveVolumeRequest)(nil),         // 39: orch.v1.RemoveVolumeRequest
-	(*RemoveVolumeResponse)(nil),        // 40: orch.v1.RemoveVolumeResponse
-	(*VolumeRequest)(nil),               // 41: orch.v1.VolumeRequest
-	(*VolumeResponse)(nil),              // 42: orch.v1.VolumeResponse
-	(*MoveVolumeRequest)(nil),           // 43: orch.v1.MoveVolumeRequest
-	(*VolumeMove)(nil),                  // 44: orch.v1.VolumeMove
-	(*WatchVolumeOperationRequest)(nil), // 45: orch.v1.WatchVolumeOperationRequest
-	(*VolumeOperationStatus)(nil),       // 46: orch.v1.VolumeOperationStatus
-	(*InspectServiceRequest)(nil),       // 47: orch.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),      // 48: orch.v1.InspectServiceResponse
-	(*SetStackRequest)(nil),             // 49: orch.v1.SetStackRequest
-	(*SetStackResponse)(nil),            // 50: orch.v1.SetStackResponse
-	(*RollbackStackRequest)(nil),        // 51: orch.v1.RollbackStackRequest
-	(*ScaleServiceRequest)(nil),         // 52: orch.v1.ScaleServiceRequest
-	(*RestartServiceRequest)(nil),       // 53: orch.v1.RestartServiceRequest
-	(*RollbackServiceRequest)(nil),      // 54: orch.v1.RollbackServiceRequest
-	(*RemoveServiceRequest)(nil),        // 55: orch.v1.RemoveServiceRequest
-	(*SignalRolloutRequest)(nil),        // 56: orch.v1.SignalRolloutRequest
-	(*SignalRolloutResponse)(nil),       // 57: orch.v1.SignalRolloutResponse
-	(*ListJobsRequest)(nil),             // 58: orch.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),            // 59: orch.v1.ListJobsResponse
-	(*JobStatus)(nil),                   // 60: orch.v1.JobStatus
-	(*RunJobRequest)(nil),               // 61: orch.v1.RunJobRequest
-	(*RunJobResponse)(nil),              // 62: orch.v1.RunJobResponse
-	(*CancelJobRequest)(nil),            // 63: orch.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),           // 64: orch.v1.CancelJobResponse
-	(*WatchRolloutRequest)(nil),         // 65: orch.v1.WatchRolloutRequest
-	(*RolloutStatus)(nil),               // 66: orch.v1.RolloutStatus
-	(*SlotStatus)(nil),                  // 67: orch.v1.SlotStatus
-	(*Signal)(nil),                      // 68: orch.v1.Signal
-	(*LogsRequest)(nil),                 // 69: orch.v1.LogsRequest
-	(*PreviewLossRequest)(nil),          // 70: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),         // 71: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),              // 72: orch.v1.ExplainRequest
-	(*Explanation)(nil),                 // 73: orch.v1.Explanation
-	(*DependencyStatus)(nil),            // 74: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),             // 75: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                     // 76: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),          // 77: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),         // 78: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),          // 79: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),         // 80: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                // 81: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),        // 82: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),               // 83: orch.v1.EventsRequest
-	(*Event)(nil),                       // 84: orch.v1.Event
-	(*PutSecretRequest)(nil),            // 85: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),           // 86: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),          // 87: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),         // 88: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),         // 89: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),        // 90: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),         // 91: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),        // 92: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),         // 93: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),        // 94: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),  // 95: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil), // 96: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),  // 97: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),        // 98: orch.v1.SecretRotationStatus
-	(*InspectNodeRequest)(nil),          // 99: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),         // 100: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),           // 101: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),          // 102: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),           // 103: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),          // 104: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),            // 105: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 106: orch.v1.RebalanceResponse
-	(*Move)(nil),                        // 107: orch.v1.Move
-	(*CreateTokenRequest)(nil),          // 108: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),         // 109: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                // 110: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),             // 111: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),            // 112: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),             // 113: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),            // 114: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),            // 115: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),           // 116: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),          // 117: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                // 118: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),             // 119: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                   // 120: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),             // 121: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),            // 122: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),        // 123: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),         // 124: orch.v1.OperatorCredentials
-	(*ListOperatorsRequest)(nil),        // 125: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),       // 126: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),       // 127: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),      // 128: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),               // 129: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                 // 130: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),           // 131: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),          // 132: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                 // 133: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),           // 134: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),           // 135: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),          // 136: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),           // 137: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),          // 138: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                // 139: orch.v1.AuditRequest
-	(*AuditResponse)(nil),               // 140: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),           // 141: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),          // 142: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),         // 143: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),        // 144: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),        // 145: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),       // 146: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),          // 147: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),         // 148: orch.v1.TestWebhookResponse
-	(*GetRouteSettingsRequest)(nil),     // 149: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),         // 150: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),     // 151: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),      // 152: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),     // 153: orch.v1.CreateLoginLinkResponse
-	nil,                                 // 154: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                 // 155: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 156: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 157: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 158: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 159: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 160: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 161: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 162: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 163: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 164: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 165: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 166: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 167: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 168: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 169: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 170: orch.v1.GivenSecret
-	(*Change)(nil),                      // 171: orch.v1.Change
-	(*StackSpec)(nil),                   // 172: orch.v1.StackSpec
-	(*Op)(nil),                          // 173: orch.v1.Op
-	(*Volume)(nil),                      // 174: orch.v1.Volume
-	(*Rollout)(nil),                     // 175: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 176: orch.v1.PortSpec
-	(*Release)(nil),                     // 177: orch.v1.Release
-	(*Task)(nil),                        // 178: orch.v1.Task
-	(*SidecarStatus)(nil),               // 179: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 180: orch.v1.Node
-	(*Network)(nil),                     // 181: orch.v1.Network
-	(*Finding)(nil),                     // 182: orch.v1.Finding
-	(*VolumeWork)(nil),                  // 183: orch.v1.VolumeWork
-	(*Service)(nil),                     // 184: orch.v1.Service
-	(*Slot)(nil),                        // 185: orch.v1.Slot
-	(*JobPolicy)(nil),                   // 186: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 187: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 188: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 189: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 190: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 191: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 192: orch.v1.SecretRotation
-	(*Phrase)(nil),                      // 193: orch.v1.Phrase
-	(*Peer)(nil),                        // 194: orch.v1.Peer
-	(*LoginSettings)(nil),               // 195: orch.v1.LoginSettings
-	(*Operator)(nil),                    // 196: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 197: orch.v1.RouteSpec
-	(*AuditEntry)(nil),                  // 198: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 199: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 200: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 201: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 202: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 203: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 204: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 205: orch.v1.NodeUsage
-	(*TunnelFrame)(nil),                 // 206: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 207: orch.v1.OpenTunnelRequest
-	(*LogBatch)(nil),                    // 208: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 209: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 210: orch.v1.Membership
+	(*PlannedBuild)(nil),                // 6: orch.v1.PlannedBuild
+	(*PlannedVolume)(nil),               // 7: orch.v1.PlannedVolume
+	(*PlannedRollout)(nil),              // 8: orch.v1.PlannedRollout
+	(*PlannedTask)(nil),                 // 9: orch.v1.PlannedTask
+	(*ApplyRequest)(nil),                // 10: orch.v1.ApplyRequest
+	(*ApplyResponse)(nil),               // 11: orch.v1.ApplyResponse
+	(*ResolvedImage)(nil),               // 12: orch.v1.ResolvedImage
+	(*WatchStackRequest)(nil),           // 13: orch.v1.WatchStackRequest
+	(*StackStatus)(nil),                 // 14: orch.v1.StackStatus
+	(*ServiceStatus)(nil),               // 15: orch.v1.ServiceStatus
+	(*ListStacksRequest)(nil),           // 16: orch.v1.ListStacksRequest
+	(*ListStacksResponse)(nil),          // 17: orch.v1.ListStacksResponse
+	(*ListReleasesRequest)(nil),         // 18: orch.v1.ListReleasesRequest
+	(*ListReleasesResponse)(nil),        // 19: orch.v1.ListReleasesResponse
+	(*ListTasksRequest)(nil),            // 20: orch.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),           // 21: orch.v1.ListTasksResponse
+	(*TaskSummary)(nil),                 // 22: orch.v1.TaskSummary
+	(*ListServicesRequest)(nil),         // 23: orch.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),        // 24: orch.v1.ListServicesResponse
+	(*ListNodesRequest)(nil),            // 25: orch.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),           // 26: orch.v1.ListNodesResponse
+	(*GetUsageRequest)(nil),             // 27: orch.v1.GetUsageRequest
+	(*GetUsageResponse)(nil),            // 28: orch.v1.GetUsageResponse
+	(*GetMetricsRequest)(nil),           // 29: orch.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),          // 30: orch.v1.GetMetricsResponse
+	(*ListNetworksRequest)(nil),         // 31: orch.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),        // 32: orch.v1.ListNetworksResponse
+	(*NetworkStatus)(nil),               // 33: orch.v1.NetworkStatus
+	(*NetworkMember)(nil),               // 34: orch.v1.NetworkMember
+	(*CheckNetworksRequest)(nil),        // 35: orch.v1.CheckNetworksRequest
+	(*CheckNetworksResponse)(nil),       // 36: orch.v1.CheckNetworksResponse
+	(*ListVolumesRequest)(nil),          // 37: orch.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),         // 38: orch.v1.ListVolumesResponse
+	(*VolumeStatus)(nil),                // 39: orch.v1.VolumeStatus
+	(*RemoveVolumeRequest)(nil),         // 40: orch.v1.RemoveVolumeRequest
+	(*RemoveVolumeResponse)(nil),        // 41: orch.v1.RemoveVolumeResponse
+	(*VolumeRequest)(nil),               // 42: orch.v1.VolumeRequest
+	(*VolumeResponse)(nil),              // 43: orch.v1.VolumeResponse
+	(*MoveVolumeRequest)(nil),           // 44: orch.v1.MoveVolumeRequest
+	(*VolumeMove)(nil),                  // 45: orch.v1.VolumeMove
+	(*WatchVolumeOperationRequest)(nil), // 46: orch.v1.WatchVolumeOperationRequest
+	(*VolumeOperationStatus)(nil),       // 47: orch.v1.VolumeOperationStatus
+	(*InspectServiceRequest)(nil),       // 48: orch.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),      // 49: orch.v1.InspectServiceResponse
+	(*SetStackRequest)(nil),             // 50: orch.v1.SetStackRequest
+	(*SetStackResponse)(nil),            // 51: orch.v1.SetStackResponse
+	(*RollbackStackRequest)(nil),        // 52: orch.v1.RollbackStackRequest
+	(*ScaleServiceRequest)(nil),         // 53: orch.v1.ScaleServiceRequest
+	(*RestartServiceRequest)(nil),       // 54: orch.v1.RestartServiceRequest
+	(*RollbackServiceRequest)(nil),      // 55: orch.v1.RollbackServiceRequest
+	(*RemoveServiceRequest)(nil),        // 56: orch.v1.RemoveServiceRequest
+	(*SignalRolloutRequest)(nil),        // 57: orch.v1.SignalRolloutRequest
+	(*SignalRolloutResponse)(nil),       // 58: orch.v1.SignalRolloutResponse
+	(*ListJobsRequest)(nil),             // 59: orch.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),            // 60: orch.v1.ListJobsResponse
+	(*JobStatus)(nil),                   // 61: orch.v1.JobStatus
+	(*RunJobRequest)(nil),               // 62: orch.v1.RunJobRequest
+	(*RunJobResponse)(nil),              // 63: orch.v1.RunJobResponse
+	(*CancelJobRequest)(nil),            // 64: orch.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),           // 65: orch.v1.CancelJobResponse
+	(*WatchRolloutRequest)(nil),         // 66: orch.v1.WatchRolloutRequest
+	(*RolloutStatus)(nil),               // 67: orch.v1.RolloutStatus
+	(*SlotStatus)(nil),                  // 68: orch.v1.SlotStatus
+	(*Signal)(nil),                      // 69: orch.v1.Signal
+	(*LogsRequest)(nil),                 // 70: orch.v1.LogsRequest
+	(*PreviewLossRequest)(nil),          // 71: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),         // 72: orch.v1.PreviewLossResponse
+	(*ExplainRequest)(nil),              // 73: orch.v1.ExplainRequest
+	(*Explanation)(nil),                 // 74: orch.v1.Explanation
+	(*DependencyStatus)(nil),            // 75: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),             // 76: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                     // 77: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),          // 78: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),         // 79: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),          // 80: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),         // 81: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                // 82: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),        // 83: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),               // 84: orch.v1.EventsRequest
+	(*Event)(nil),                       // 85: orch.v1.Event
+	(*PutSecretRequest)(nil),            // 86: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),           // 87: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),          // 88: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),         // 89: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),         // 90: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),        // 91: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),         // 92: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),        // 93: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),         // 94: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),        // 95: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),  // 96: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil), // 97: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),  // 98: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),        // 99: orch.v1.SecretRotationStatus
+	(*InspectNodeRequest)(nil),          // 100: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),         // 101: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),           // 102: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),          // 103: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),           // 104: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),          // 105: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),            // 106: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),           // 107: orch.v1.RebalanceResponse
+	(*Move)(nil),                        // 108: orch.v1.Move
+	(*CreateTokenRequest)(nil),          // 109: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),         // 110: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                // 111: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),             // 112: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),            // 113: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),             // 114: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),            // 115: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),            // 116: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),           // 117: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),          // 118: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                // 119: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),             // 120: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                   // 121: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),             // 122: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),            // 123: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),        // 124: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),         // 125: orch.v1.OperatorCredentials
+	(*ListOperatorsRequest)(nil),        // 126: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),       // 127: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),       // 128: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),      // 129: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),               // 130: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                 // 131: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),           // 132: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),          // 133: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                 // 134: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),           // 135: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),           // 136: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),          // 137: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),           // 138: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),          // 139: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                // 140: orch.v1.AuditRequest
+	(*AuditResponse)(nil),               // 141: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),           // 142: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),          // 143: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),         // 144: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),        // 145: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),        // 146: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),       // 147: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),          // 148: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),         // 149: orch.v1.TestWebhookResponse
+	(*GetRouteSettingsRequest)(nil),     // 150: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),         // 151: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),     // 152: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),      // 153: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),     // 154: orch.v1.CreateLoginLinkResponse
+	nil,                                 // 155: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                 // 156: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                 // 157: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                 // 158: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                 // 159: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                 // 160: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                 // 161: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                 // 162: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                 // 163: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                 // 164: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                 // 165: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                 // 166: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                     // 167: orch.v1.Cluster
+	(*durationpb.Duration)(nil),         // 168: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),       // 169: google.protobuf.Timestamp
+	(*Bundle)(nil),                      // 170: orch.v1.Bundle
+	(*GivenSecret)(nil),                 // 171: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                 // 172: orch.v1.BuiltImages
+	(*Change)(nil),                      // 173: orch.v1.Change
+	(*StackSpec)(nil),                   // 174: orch.v1.StackSpec
+	(*Image)(nil),                       // 175: orch.v1.Image
+	(*Op)(nil),                          // 176: orch.v1.Op
+	(*Volume)(nil),                      // 177: orch.v1.Volume
+	(*Rollout)(nil),                     // 178: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 179: orch.v1.PortSpec
+	(*Release)(nil),                     // 180: orch.v1.Release
+	(*Task)(nil),                        // 181: orch.v1.Task
+	(*SidecarStatus)(nil),               // 182: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 183: orch.v1.Node
+	(*Network)(nil),                     // 184: orch.v1.Network
+	(*Finding)(nil),                     // 185: orch.v1.Finding
+	(*VolumeWork)(nil),                  // 186: orch.v1.VolumeWork
+	(*Service)(nil),                     // 187: orch.v1.Service
+	(*Slot)(nil),                        // 188: orch.v1.Slot
+	(*JobPolicy)(nil),                   // 189: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 190: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 191: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 192: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 193: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 194: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 195: orch.v1.SecretRotation
+	(*Phrase)(nil),                      // 196: orch.v1.Phrase
+	(*Peer)(nil),                        // 197: orch.v1.Peer
+	(*LoginSettings)(nil),               // 198: orch.v1.LoginSettings
+	(*Operator)(nil),                    // 199: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 200: orch.v1.RouteSpec
+	(*AuditEntry)(nil),                  // 201: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 202: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 203: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 204: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 205: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 206: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 207: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 208: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 209: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 210: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 211: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 212: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 213: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 214: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 215: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 216: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 217: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 218: orch.v1.DeleteRegistryLoginRequest
+	(*TunnelFrame)(nil),                 // 219: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 220: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 221: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 222: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 223: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 224: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 225: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 226: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 227: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 228: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 229: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 230: orch.v1.DeleteRegistryLoginResponse
+	(*LogBatch)(nil),                    // 231: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 232: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 233: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	166, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	167, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	167, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	168, // 3: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	169, // 4: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	170, // 5: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	5,   // 6: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	171, // 7: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	172, // 8: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
-	7,   // 9: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
-	8,   // 10: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
-	11,  // 11: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
-	6,   // 12: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
-	173, // 13: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	167, // 14: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	169, // 15: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
-	11,  // 16: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	170, // 17: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	171, // 18: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
-	11,  // 19: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
-	6,   // 20: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	14,  // 21: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	174, // 22: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	175, // 23: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	176, // 24: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	168, // 25: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	168, // 26: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	168, // 27: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	13,  // 28: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	177, // 29: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	178, // 30: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	154, // 31: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	155, // 32: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	21,  // 33: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	168, // 34: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	168, // 35: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	179, // 36: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	13,  // 37: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	180, // 38: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	156, // 39: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	157, // 40: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	158, // 41: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	32,  // 42: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	181, // 43: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	33,  // 44: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	33,  // 45: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	182, // 46: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	38,  // 47: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	159, // 48: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	174, // 49: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	168, // 50: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	174, // 51: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	174, // 52: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	167, // 53: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	38,  // 54: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	174, // 55: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	183, // 56: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	184, // 57: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	14,  // 58: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	185, // 59: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	178, // 60: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	175, // 61: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	160, // 62: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	60,  // 63: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	186, // 64: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	187, // 65: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	187, // 66: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	168, // 67: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	187, // 68: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	175, // 69: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	14,  // 70: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	168, // 71: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	168, // 72: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	67,  // 73: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	68,  // 74: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	168, // 75: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	188, // 76: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	8,   // 77: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	167, // 78: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	14,  // 79: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	74,  // 80: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	75,  // 81: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	178, // 82: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	161, // 83: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	76,  // 84: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	169, // 85: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	81,  // 86: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	189, // 87: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	168, // 88: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	190, // 89: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	168, // 90: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	191, // 91: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	10,  // 92: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	192, // 93: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	192, // 94: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	162, // 95: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	180, // 96: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	178, // 97: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 98: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	163, // 99: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	180, // 100: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	107, // 101: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	164, // 102: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	193, // 103: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	167, // 104: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	194, // 105: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	168, // 106: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	165, // 107: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	167, // 108: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	194, // 109: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	195, // 110: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	195, // 111: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	194, // 112: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	196, // 113: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	133, // 114: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	197, // 115: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	134, // 116: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	168, // 117: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	168, // 118: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	168, // 119: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	198, // 120: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	199, // 121: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	200, // 122: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	201, // 123: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	202, // 124: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	203, // 125: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	204, // 126: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	205, // 127: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 128: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 129: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	9,   // 130: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	12,  // 131: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	15,  // 132: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	17,  // 133: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	19,  // 134: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	22,  // 135: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	24,  // 136: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	26,  // 137: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	28,  // 138: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	30,  // 139: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	34,  // 140: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	36,  // 141: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	39,  // 142: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	41,  // 143: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	41,  // 144: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	41,  // 145: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	41,  // 146: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	43,  // 147: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	43,  // 148: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	41,  // 149: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	41,  // 150: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	45,  // 151: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	47,  // 152: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	72,  // 153: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	77,  // 154: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	79,  // 155: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	49,  // 156: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	51,  // 157: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	52,  // 158: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	82,  // 159: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	53,  // 160: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	54,  // 161: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	55,  // 162: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	56,  // 163: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	58,  // 164: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	61,  // 165: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	63,  // 166: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	65,  // 167: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	69,  // 168: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	83,  // 169: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	206, // 170: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	207, // 171: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	85,  // 172: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	87,  // 173: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	91,  // 174: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	89,  // 175: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	93,  // 176: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	95,  // 177: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	97,  // 178: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	131, // 179: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	135, // 180: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	137, // 181: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	139, // 182: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	141, // 183: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	143, // 184: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	145, // 185: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	147, // 186: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	149, // 187: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	151, // 188: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	99,  // 189: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	101, // 190: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	70,  // 191: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	103, // 192: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	105, // 193: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	108, // 194: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	110, // 195: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	111, // 196: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	113, // 197: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	115, // 198: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	117, // 199: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	125, // 200: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	127, // 201: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	123, // 202: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	118, // 203: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	119, // 204: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	121, // 205: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	152, // 206: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	129, // 207: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 208: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 209: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	10,  // 210: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	13,  // 211: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	16,  // 212: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	18,  // 213: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	20,  // 214: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	23,  // 215: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	25,  // 216: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	27,  // 217: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	29,  // 218: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	31,  // 219: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	35,  // 220: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	37,  // 221: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	40,  // 222: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	42,  // 223: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	42,  // 224: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	42,  // 225: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	42,  // 226: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	44,  // 227: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	44,  // 228: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	44,  // 229: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	42,  // 230: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	46,  // 231: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	48,  // 232: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	73,  // 233: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	78,  // 234: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	80,  // 235: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	50,  // 236: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	10,  // 237: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	10,  // 238: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	10,  // 239: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	10,  // 240: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	10,  // 241: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	10,  // 242: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	57,  // 243: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	59,  // 244: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	62,  // 245: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	64,  // 246: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	66,  // 247: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	208, // 248: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	84,  // 249: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	206, // 250: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	209, // 251: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	86,  // 252: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	88,  // 253: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	92,  // 254: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	90,  // 255: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	94,  // 256: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	96,  // 257: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	98,  // 258: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	132, // 259: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	136, // 260: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	138, // 261: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	140, // 262: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	142, // 263: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	144, // 264: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	146, // 265: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	148, // 266: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	150, // 267: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	150, // 268: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	100, // 269: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	102, // 270: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	71,  // 271: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	104, // 272: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	106, // 273: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	109, // 274: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	210, // 275: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	112, // 276: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	114, // 277: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	116, // 278: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	124, // 279: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	126, // 280: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	128, // 281: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	124, // 282: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	124, // 283: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	120, // 284: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	122, // 285: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	153, // 286: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	130, // 287: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	208, // [208:288] is the sub-list for method output_type
-	128, // [128:208] is the sub-list for method input_type
-	128, // [128:128] is the sub-list for extension type_name
-	128, // [128:128] is the sub-list for extension extendee
-	0,   // [0:128] is the sub-list for field type_name
+	168, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	169, // 3: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	170, // 4: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	171, // 5: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	172, // 6: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	5,   // 7: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
+	173, // 8: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	174, // 9: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	8,   // 10: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
+	9,   // 11: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
+	12,  // 12: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
+	7,   // 13: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
+	6,   // 14: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
+	175, // 15: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	176, // 16: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	168, // 17: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	170, // 18: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	12,  // 19: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
+	171, // 20: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	172, // 21: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	173, // 22: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	12,  // 23: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
+	7,   // 24: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
+	15,  // 25: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
+	177, // 26: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	178, // 27: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	179, // 28: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	169, // 29: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	169, // 30: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	169, // 31: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	14,  // 32: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	180, // 33: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	181, // 34: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	155, // 35: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	156, // 36: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	22,  // 37: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	169, // 38: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	169, // 39: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	182, // 40: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	14,  // 41: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	183, // 42: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	157, // 43: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	158, // 44: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	159, // 45: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	33,  // 46: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	184, // 47: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	34,  // 48: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	34,  // 49: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	185, // 50: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	39,  // 51: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	160, // 52: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	177, // 53: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	169, // 54: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	177, // 55: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	177, // 56: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	168, // 57: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	39,  // 58: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	177, // 59: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	186, // 60: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	187, // 61: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	15,  // 62: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	188, // 63: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	181, // 64: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	178, // 65: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	161, // 66: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	61,  // 67: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	189, // 68: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	190, // 69: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	190, // 70: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	169, // 71: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	190, // 72: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	178, // 73: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	15,  // 74: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	169, // 75: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	169, // 76: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	68,  // 77: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	69,  // 78: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	169, // 79: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	191, // 80: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	9,   // 81: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	168, // 82: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	15,  // 83: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	75,  // 84: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	76,  // 85: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	181, // 86: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	162, // 87: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	77,  // 88: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	170, // 89: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	82,  // 90: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	192, // 91: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	169, // 92: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	193, // 93: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	169, // 94: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	194, // 95: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	11,  // 96: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	195, // 97: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	195, // 98: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	163, // 99: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	183, // 100: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	181, // 101: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 102: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	164, // 103: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	183, // 104: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	108, // 105: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	165, // 106: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	196, // 107: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	168, // 108: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	197, // 109: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	169, // 110: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	166, // 111: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	168, // 112: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	197, // 113: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	198, // 114: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	198, // 115: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	197, // 116: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	199, // 117: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	134, // 118: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	200, // 119: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	135, // 120: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	169, // 121: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	169, // 122: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	169, // 123: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	201, // 124: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	202, // 125: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	203, // 126: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	204, // 127: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	205, // 128: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	206, // 129: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	207, // 130: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	208, // 131: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 132: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 133: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	10,  // 134: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	209, // 135: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	210, // 136: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	211, // 137: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	212, // 138: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	213, // 139: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	214, // 140: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	215, // 141: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	216, // 142: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	217, // 143: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	218, // 144: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	13,  // 145: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	16,  // 146: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	18,  // 147: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	20,  // 148: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	23,  // 149: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	25,  // 150: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	27,  // 151: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	29,  // 152: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	31,  // 153: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	35,  // 154: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	37,  // 155: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	40,  // 156: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	42,  // 157: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	42,  // 158: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	42,  // 159: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	42,  // 160: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	44,  // 161: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	44,  // 162: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	42,  // 163: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	42,  // 164: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	46,  // 165: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	48,  // 166: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	73,  // 167: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	78,  // 168: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	80,  // 169: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	50,  // 170: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	52,  // 171: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	53,  // 172: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	83,  // 173: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	54,  // 174: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	55,  // 175: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	56,  // 176: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	57,  // 177: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	59,  // 178: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	62,  // 179: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	64,  // 180: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	66,  // 181: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	70,  // 182: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	84,  // 183: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	219, // 184: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	220, // 185: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	86,  // 186: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	88,  // 187: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	92,  // 188: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	90,  // 189: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	94,  // 190: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	96,  // 191: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	98,  // 192: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	132, // 193: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	136, // 194: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	138, // 195: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	140, // 196: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	142, // 197: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	144, // 198: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	146, // 199: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	148, // 200: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	150, // 201: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	152, // 202: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	100, // 203: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	102, // 204: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	71,  // 205: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	104, // 206: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	106, // 207: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	109, // 208: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	111, // 209: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	112, // 210: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	114, // 211: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	116, // 212: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	118, // 213: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	126, // 214: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	128, // 215: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	124, // 216: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	119, // 217: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	120, // 218: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	122, // 219: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	153, // 220: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	130, // 221: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 222: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 223: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	11,  // 224: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	221, // 225: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	222, // 226: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	223, // 227: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	224, // 228: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	225, // 229: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	226, // 230: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	227, // 231: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	228, // 232: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	229, // 233: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	230, // 234: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	14,  // 235: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	17,  // 236: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	19,  // 237: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	21,  // 238: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	24,  // 239: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	26,  // 240: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	28,  // 241: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	30,  // 242: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	32,  // 243: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	36,  // 244: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	38,  // 245: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	41,  // 246: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	43,  // 247: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	43,  // 248: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	43,  // 249: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	43,  // 250: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	45,  // 251: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	45,  // 252: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	45,  // 253: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	43,  // 254: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	47,  // 255: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	49,  // 256: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	74,  // 257: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	79,  // 258: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	81,  // 259: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	51,  // 260: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	11,  // 261: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	11,  // 262: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	11,  // 263: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	11,  // 264: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	11,  // 265: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	11,  // 266: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	58,  // 267: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	60,  // 268: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	63,  // 269: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	65,  // 270: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	67,  // 271: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	231, // 272: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	85,  // 273: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	219, // 274: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	232, // 275: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	87,  // 276: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	89,  // 277: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	93,  // 278: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	91,  // 279: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	95,  // 280: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	97,  // 281: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	99,  // 282: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	133, // 283: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	137, // 284: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	139, // 285: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	141, // 286: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	143, // 287: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	145, // 288: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	147, // 289: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	149, // 290: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	151, // 291: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	151, // 292: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	101, // 293: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	103, // 294: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	72,  // 295: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	105, // 296: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	107, // 297: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	110, // 298: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	233, // 299: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	113, // 300: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	115, // 301: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	117, // 302: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	125, // 303: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	127, // 304: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	129, // 305: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	125, // 306: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	125, // 307: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	121, // 308: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	123, // 309: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	154, // 310: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	131, // 311: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	222, // [222:312] is the sub-list for method output_type
+	132, // [132:222] is the sub-list for method input_type
+	132, // [132:132] is the sub-list for extension type_name
+	132, // [132:132] is the sub-list for extension extendee
+	0,   // [0:132] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -10660,24 +10834,26 @@ func file_engine_api_cluster_proto_init() {
 		return
 	}
 	file_engine_api_agent_proto_init()
+	file_engine_api_image_proto_init()
 	file_engine_api_node_proto_init()
 	file_engine_api_ingress_proto_init()
 	file_engine_api_spec_proto_init()
+	file_engine_api_registry_proto_init()
 	file_engine_api_state_proto_init()
 	file_engine_api_tunnel_proto_init()
 	file_engine_api_policy_proto_init()
 	file_engine_api_since_proto_init()
 	file_engine_api_volume_proto_init()
-	file_engine_api_cluster_proto_msgTypes[38].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[41].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[151].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[39].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[42].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[152].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   166,
+			NumMessages:   167,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -63,6 +63,10 @@ type Command struct {
 	//	*Command_AddOperatorKey
 	//	*Command_PutSecretRotation
 	//	*Command_ChangeVolumes
+	//	*Command_PutImage
+	//	*Command_RemoveImage
+	//	*Command_PutRegistryLogin
+	//	*Command_RemoveRegistryLogin
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -396,6 +400,42 @@ func (x *Command) GetChangeVolumes() *ChangeVolumes {
 	return nil
 }
 
+func (x *Command) GetPutImage() *Image {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_PutImage); ok {
+			return x.PutImage
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRemoveImage() *RemoveImage {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_RemoveImage); ok {
+			return x.RemoveImage
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPutRegistryLogin() *RegistryLogin {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_PutRegistryLogin); ok {
+			return x.PutRegistryLogin
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRemoveRegistryLogin() *RemoveRegistryLogin {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_RemoveRegistryLogin); ok {
+			return x.RemoveRegistryLogin
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -521,6 +561,22 @@ type Command_ChangeVolumes struct {
 	ChangeVolumes *ChangeVolumes `protobuf:"bytes,39,opt,name=change_volumes,json=changeVolumes,proto3,oneof"`
 }
 
+type Command_PutImage struct {
+	PutImage *Image `protobuf:"bytes,40,opt,name=put_image,json=putImage,proto3,oneof"` // adds its sources to those of a stored row
+}
+
+type Command_RemoveImage struct {
+	RemoveImage *RemoveImage `protobuf:"bytes,41,opt,name=remove_image,json=removeImage,proto3,oneof"`
+}
+
+type Command_PutRegistryLogin struct {
+	PutRegistryLogin *RegistryLogin `protobuf:"bytes,42,opt,name=put_registry_login,json=putRegistryLogin,proto3,oneof"`
+}
+
+type Command_RemoveRegistryLogin struct {
+	RemoveRegistryLogin *RemoveRegistryLogin `protobuf:"bytes,43,opt,name=remove_registry_login,json=removeRegistryLogin,proto3,oneof"`
+}
+
 func (*Command_PutCluster) isCommand_Kind() {}
 
 func (*Command_PutNode) isCommand_Kind() {}
@@ -580,6 +636,14 @@ func (*Command_AddOperatorKey) isCommand_Kind() {}
 func (*Command_PutSecretRotation) isCommand_Kind() {}
 
 func (*Command_ChangeVolumes) isCommand_Kind() {}
+
+func (*Command_PutImage) isCommand_Kind() {}
+
+func (*Command_RemoveImage) isCommand_Kind() {}
+
+func (*Command_PutRegistryLogin) isCommand_Kind() {}
+
+func (*Command_RemoveRegistryLogin) isCommand_Kind() {}
 
 // PutSecretRotation starts or advances the rotation of a secret, in one entry with what that step does. It is refused
 // unless the rotation's generation is the stored one (0: there is none), and `expected` is the secret's current value.
@@ -2410,6 +2474,8 @@ type Record struct {
 	//	*Record_Audit
 	//	*Record_SecretRotation
 	//	*Record_Volume
+	//	*Record_Image
+	//	*Record_RegistryLogin
 	Row           isRecord_Row `protobuf_oneof:"row"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2650,6 +2716,24 @@ func (x *Record) GetVolume() *Volume {
 	return nil
 }
 
+func (x *Record) GetImage() *Image {
+	if x != nil {
+		if x, ok := x.Row.(*Record_Image); ok {
+			return x.Image
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetRegistryLogin() *RegistryLogin {
+	if x != nil {
+		if x, ok := x.Row.(*Record_RegistryLogin); ok {
+			return x.RegistryLogin
+		}
+	}
+	return nil
+}
+
 type isRecord_Row interface {
 	isRecord_Row()
 }
@@ -2742,6 +2826,14 @@ type Record_Volume struct {
 	Volume *Volume `protobuf:"bytes,32,opt,name=volume,proto3,oneof"`
 }
 
+type Record_Image struct {
+	Image *Image `protobuf:"bytes,33,opt,name=image,proto3,oneof"`
+}
+
+type Record_RegistryLogin struct {
+	RegistryLogin *RegistryLogin `protobuf:"bytes,34,opt,name=registry_login,json=registryLogin,proto3,oneof"`
+}
+
 func (*Record_Cluster) isRecord_Row() {}
 
 func (*Record_Node) isRecord_Row() {}
@@ -2786,11 +2878,15 @@ func (*Record_SecretRotation) isRecord_Row() {}
 
 func (*Record_Volume) isRecord_Row() {}
 
+func (*Record_Image) isRecord_Row() {}
+
+func (*Record_RegistryLogin) isRecord_Row() {}
+
 var File_engine_api_command_proto protoreflect.FileDescriptor
 
 const file_engine_api_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\"\xa9\x0f\n" +
+	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/image.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\"\xc7\x11\n" +
 	"\aCommand\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x123\n" +
@@ -2833,7 +2929,11 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x10add_operator_key\x18% \x01(\v2\x17.orch.v1.AddOperatorKeyB\x04\x88\xb5\x18\n" +
 	"H\x00R\x0eaddOperatorKey\x12R\n" +
 	"\x13put_secret_rotation\x18& \x01(\v2\x1a.orch.v1.PutSecretRotationB\x04\x88\xb5\x18\vH\x00R\x11putSecretRotation\x12E\n" +
-	"\x0echange_volumes\x18' \x01(\v2\x16.orch.v1.ChangeVolumesB\x04\x88\xb5\x18\vH\x00R\rchangeVolumesB\x06\n" +
+	"\x0echange_volumes\x18' \x01(\v2\x16.orch.v1.ChangeVolumesB\x04\x88\xb5\x18\vH\x00R\rchangeVolumes\x123\n" +
+	"\tput_image\x18( \x01(\v2\x0e.orch.v1.ImageB\x04\x88\xb5\x18\vH\x00R\bputImage\x12?\n" +
+	"\fremove_image\x18) \x01(\v2\x14.orch.v1.RemoveImageB\x04\x88\xb5\x18\vH\x00R\vremoveImage\x12L\n" +
+	"\x12put_registry_login\x18* \x01(\v2\x16.orch.v1.RegistryLoginB\x04\x88\xb5\x18\vH\x00R\x10putRegistryLogin\x12X\n" +
+	"\x15remove_registry_login\x18+ \x01(\v2\x1c.orch.v1.RemoveRegistryLoginB\x04\x88\xb5\x18\vH\x00R\x13removeRegistryLoginB\x06\n" +
 	"\x04kind\"\xdb\x01\n" +
 	"\x11PutSecretRotation\x129\n" +
 	"\brotation\x18\x01 \x01(\v2\x17.orch.v1.SecretRotationB\x04\x88\xb5\x18\vR\brotation\x12 \n" +
@@ -3001,7 +3101,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x02by\x18\x03 \x01(\tR\x02by\">\n" +
 	"\x0eSnapshotHeader\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd0\b\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xc5\t\n" +
 	"\x06Record\x12,\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterH\x00R\acluster\x12#\n" +
 	"\x04node\x18\x02 \x01(\v2\r.orch.v1.NodeH\x00R\x04node\x12&\n" +
@@ -3026,7 +3126,9 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\awebhook\x18\x1d \x01(\v2\x10.orch.v1.WebhookB\x04\x88\xb5\x18\bH\x00R\awebhook\x121\n" +
 	"\x05audit\x18\x1e \x01(\v2\x13.orch.v1.AuditEntryB\x04\x88\xb5\x18\bH\x00R\x05audit\x12H\n" +
 	"\x0fsecret_rotation\x18\x1f \x01(\v2\x17.orch.v1.SecretRotationB\x04\x88\xb5\x18\vH\x00R\x0esecretRotation\x12/\n" +
-	"\x06volume\x18  \x01(\v2\x0f.orch.v1.VolumeB\x04\x88\xb5\x18\vH\x00R\x06volumeB\x05\n" +
+	"\x06volume\x18  \x01(\v2\x0f.orch.v1.VolumeB\x04\x88\xb5\x18\vH\x00R\x06volume\x12,\n" +
+	"\x05image\x18! \x01(\v2\x0e.orch.v1.ImageB\x04\x88\xb5\x18\vH\x00R\x05image\x12E\n" +
+	"\x0eregistry_login\x18\" \x01(\v2\x16.orch.v1.RegistryLoginB\x04\x88\xb5\x18\vH\x00R\rregistryLoginB\x05\n" +
 	"\x03rowB\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
@@ -3085,30 +3187,34 @@ var file_engine_api_command_proto_goTypes = []any{
 	(*Webhook)(nil),               // 39: orch.v1.Webhook
 	(*LoginSettings)(nil),         // 40: orch.v1.LoginSettings
 	(*ChangeVolumes)(nil),         // 41: orch.v1.ChangeVolumes
-	(*SecretRotation)(nil),        // 42: orch.v1.SecretRotation
-	(*Alert)(nil),                 // 43: orch.v1.Alert
-	(*Trust)(nil),                 // 44: orch.v1.Trust
-	(*Certificate)(nil),           // 45: orch.v1.Certificate
-	(*Issuer)(nil),                // 46: orch.v1.Issuer
-	(*ReportStatus)(nil),          // 47: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 48: orch.v1.NodeFacts
-	(*Phrase)(nil),                // 49: orch.v1.Phrase
-	(*Release)(nil),               // 50: orch.v1.Release
-	(*Bundle)(nil),                // 51: orch.v1.Bundle
-	(*Slot)(nil),                  // 52: orch.v1.Slot
-	(*Task)(nil),                  // 53: orch.v1.Task
-	(TaskDesired)(0),              // 54: orch.v1.TaskDesired
-	(*Wait)(nil),                  // 55: orch.v1.Wait
-	(*Revision)(nil),              // 56: orch.v1.Revision
-	(*JobRun)(nil),                // 57: orch.v1.JobRun
-	(*Op)(nil),                    // 58: orch.v1.Op
-	(*ReleaseStep)(nil),           // 59: orch.v1.ReleaseStep
-	(*Stack)(nil),                 // 60: orch.v1.Stack
-	(*Service)(nil),               // 61: orch.v1.Service
-	(*Version)(nil),               // 62: orch.v1.Version
-	(*Rollout)(nil),               // 63: orch.v1.Rollout
-	(*Network)(nil),               // 64: orch.v1.Network
-	(*Volume)(nil),                // 65: orch.v1.Volume
+	(*Image)(nil),                 // 42: orch.v1.Image
+	(*RemoveImage)(nil),           // 43: orch.v1.RemoveImage
+	(*RegistryLogin)(nil),         // 44: orch.v1.RegistryLogin
+	(*RemoveRegistryLogin)(nil),   // 45: orch.v1.RemoveRegistryLogin
+	(*SecretRotation)(nil),        // 46: orch.v1.SecretRotation
+	(*Alert)(nil),                 // 47: orch.v1.Alert
+	(*Trust)(nil),                 // 48: orch.v1.Trust
+	(*Certificate)(nil),           // 49: orch.v1.Certificate
+	(*Issuer)(nil),                // 50: orch.v1.Issuer
+	(*ReportStatus)(nil),          // 51: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 52: orch.v1.NodeFacts
+	(*Phrase)(nil),                // 53: orch.v1.Phrase
+	(*Release)(nil),               // 54: orch.v1.Release
+	(*Bundle)(nil),                // 55: orch.v1.Bundle
+	(*Slot)(nil),                  // 56: orch.v1.Slot
+	(*Task)(nil),                  // 57: orch.v1.Task
+	(TaskDesired)(0),              // 58: orch.v1.TaskDesired
+	(*Wait)(nil),                  // 59: orch.v1.Wait
+	(*Revision)(nil),              // 60: orch.v1.Revision
+	(*JobRun)(nil),                // 61: orch.v1.JobRun
+	(*Op)(nil),                    // 62: orch.v1.Op
+	(*ReleaseStep)(nil),           // 63: orch.v1.ReleaseStep
+	(*Stack)(nil),                 // 64: orch.v1.Stack
+	(*Service)(nil),               // 65: orch.v1.Service
+	(*Version)(nil),               // 66: orch.v1.Version
+	(*Rollout)(nil),               // 67: orch.v1.Rollout
+	(*Network)(nil),               // 68: orch.v1.Network
+	(*Volume)(nil),                // 69: orch.v1.Volume
 }
 var file_engine_api_command_proto_depIdxs = []int32{
 	30, // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
@@ -3143,71 +3249,77 @@ var file_engine_api_command_proto_depIdxs = []int32{
 	9,  // 29: orch.v1.Command.add_operator_key:type_name -> orch.v1.AddOperatorKey
 	1,  // 30: orch.v1.Command.put_secret_rotation:type_name -> orch.v1.PutSecretRotation
 	41, // 31: orch.v1.Command.change_volumes:type_name -> orch.v1.ChangeVolumes
-	42, // 32: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
-	34, // 33: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
-	14, // 34: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
-	43, // 35: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
-	44, // 36: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
-	45, // 37: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
-	46, // 38: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
-	47, // 39: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
-	27, // 40: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
-	48, // 41: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
-	49, // 42: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
-	50, // 43: orch.v1.PutRelease.release:type_name -> orch.v1.Release
-	51, // 44: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
-	28, // 45: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
-	34, // 46: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
-	52, // 47: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
-	53, // 48: orch.v1.Changes.create:type_name -> orch.v1.Task
-	17, // 49: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
-	19, // 50: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
-	18, // 51: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
-	20, // 52: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
-	41, // 53: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
-	54, // 54: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
-	55, // 55: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
-	56, // 56: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
-	49, // 57: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
-	49, // 58: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
-	49, // 59: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
-	29, // 60: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
-	57, // 61: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
-	58, // 62: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
-	58, // 63: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
-	52, // 64: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
-	58, // 65: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
-	18, // 66: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
-	49, // 67: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
-	59, // 68: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
-	49, // 69: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
-	32, // 70: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
-	33, // 71: orch.v1.Record.node:type_name -> orch.v1.Node
-	60, // 72: orch.v1.Record.stack:type_name -> orch.v1.Stack
-	50, // 73: orch.v1.Record.release:type_name -> orch.v1.Release
-	61, // 74: orch.v1.Record.service:type_name -> orch.v1.Service
-	62, // 75: orch.v1.Record.version:type_name -> orch.v1.Version
-	52, // 76: orch.v1.Record.slot:type_name -> orch.v1.Slot
-	53, // 77: orch.v1.Record.task:type_name -> orch.v1.Task
-	63, // 78: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
-	34, // 79: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
-	51, // 80: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
-	35, // 81: orch.v1.Record.token:type_name -> orch.v1.JoinToken
-	36, // 82: orch.v1.Record.operator:type_name -> orch.v1.Operator
-	64, // 83: orch.v1.Record.network:type_name -> orch.v1.Network
-	37, // 84: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
-	46, // 85: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
-	45, // 86: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
-	38, // 87: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
-	39, // 88: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
-	31, // 89: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
-	42, // 90: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
-	65, // 91: orch.v1.Record.volume:type_name -> orch.v1.Volume
-	92, // [92:92] is the sub-list for method output_type
-	92, // [92:92] is the sub-list for method input_type
-	92, // [92:92] is the sub-list for extension type_name
-	92, // [92:92] is the sub-list for extension extendee
-	0,  // [0:92] is the sub-list for field type_name
+	42, // 32: orch.v1.Command.put_image:type_name -> orch.v1.Image
+	43, // 33: orch.v1.Command.remove_image:type_name -> orch.v1.RemoveImage
+	44, // 34: orch.v1.Command.put_registry_login:type_name -> orch.v1.RegistryLogin
+	45, // 35: orch.v1.Command.remove_registry_login:type_name -> orch.v1.RemoveRegistryLogin
+	46, // 36: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
+	34, // 37: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
+	14, // 38: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
+	47, // 39: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
+	48, // 40: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
+	49, // 41: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
+	50, // 42: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
+	51, // 43: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
+	27, // 44: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
+	52, // 45: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
+	53, // 46: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
+	54, // 47: orch.v1.PutRelease.release:type_name -> orch.v1.Release
+	55, // 48: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
+	28, // 49: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
+	34, // 50: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
+	56, // 51: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
+	57, // 52: orch.v1.Changes.create:type_name -> orch.v1.Task
+	17, // 53: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
+	19, // 54: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
+	18, // 55: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
+	20, // 56: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
+	41, // 57: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
+	58, // 58: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
+	59, // 59: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
+	60, // 60: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
+	53, // 61: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
+	53, // 62: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
+	53, // 63: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
+	29, // 64: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
+	61, // 65: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
+	62, // 66: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
+	62, // 67: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
+	56, // 68: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
+	62, // 69: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
+	18, // 70: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
+	53, // 71: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
+	63, // 72: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
+	53, // 73: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
+	32, // 74: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
+	33, // 75: orch.v1.Record.node:type_name -> orch.v1.Node
+	64, // 76: orch.v1.Record.stack:type_name -> orch.v1.Stack
+	54, // 77: orch.v1.Record.release:type_name -> orch.v1.Release
+	65, // 78: orch.v1.Record.service:type_name -> orch.v1.Service
+	66, // 79: orch.v1.Record.version:type_name -> orch.v1.Version
+	56, // 80: orch.v1.Record.slot:type_name -> orch.v1.Slot
+	57, // 81: orch.v1.Record.task:type_name -> orch.v1.Task
+	67, // 82: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
+	34, // 83: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
+	55, // 84: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
+	35, // 85: orch.v1.Record.token:type_name -> orch.v1.JoinToken
+	36, // 86: orch.v1.Record.operator:type_name -> orch.v1.Operator
+	68, // 87: orch.v1.Record.network:type_name -> orch.v1.Network
+	37, // 88: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
+	50, // 89: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
+	49, // 90: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
+	38, // 91: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
+	39, // 92: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
+	31, // 93: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
+	46, // 94: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
+	69, // 95: orch.v1.Record.volume:type_name -> orch.v1.Volume
+	42, // 96: orch.v1.Record.image:type_name -> orch.v1.Image
+	44, // 97: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
+	98, // [98:98] is the sub-list for method output_type
+	98, // [98:98] is the sub-list for method input_type
+	98, // [98:98] is the sub-list for extension type_name
+	98, // [98:98] is the sub-list for extension extendee
+	0,  // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_command_proto_init() }
@@ -3215,6 +3327,8 @@ func file_engine_api_command_proto_init() {
 	if File_engine_api_command_proto != nil {
 		return
 	}
+	file_engine_api_image_proto_init()
+	file_engine_api_registry_proto_init()
 	file_engine_api_since_proto_init()
 	file_engine_api_spec_proto_init()
 	file_engine_api_state_proto_init()
@@ -3250,6 +3364,10 @@ func file_engine_api_command_proto_init() {
 		(*Command_AddOperatorKey)(nil),
 		(*Command_PutSecretRotation)(nil),
 		(*Command_ChangeVolumes)(nil),
+		(*Command_PutImage)(nil),
+		(*Command_RemoveImage)(nil),
+		(*Command_PutRegistryLogin)(nil),
+		(*Command_RemoveRegistryLogin)(nil),
 	}
 	file_engine_api_command_proto_msgTypes[26].OneofWrappers = []any{
 		(*Record_Cluster)(nil),
@@ -3274,6 +3392,8 @@ func file_engine_api_command_proto_init() {
 		(*Record_Audit)(nil),
 		(*Record_SecretRotation)(nil),
 		(*Record_Volume)(nil),
+		(*Record_Image)(nil),
+		(*Record_RegistryLogin)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -750,9 +750,13 @@ type TaskSpec struct {
 	Pid         string                 `protobuf:"bytes,38,opt,name=pid,proto3" json:"pid,omitempty"`                                                                                                           // "host": the node's PID namespace; empty: one of its own
 	Ipc         string                 `protobuf:"bytes,39,opt,name=ipc,proto3" json:"ipc,omitempty"`                                                                                                           // "host": the node's IPC namespace; empty: one of its own
 	// IP addresses of the resolvers for names outside the cluster; empty: the node's.
-	Dns           []string `protobuf:"bytes,40,rep,name=dns,proto3" json:"dns,omitempty"`
-	DnsSearch     []string `protobuf:"bytes,41,rep,name=dns_search,json=dnsSearch,proto3" json:"dns_search,omitempty"` // search domains; empty: the node's
-	Stdin         bool     `protobuf:"varint,42,opt,name=stdin,proto3" json:"stdin,omitempty"`                         // standard input stays open, for `orch attach`
+	Dns       []string `protobuf:"bytes,40,rep,name=dns,proto3" json:"dns,omitempty"`
+	DnsSearch []string `protobuf:"bytes,41,rep,name=dns_search,json=dnsSearch,proto3" json:"dns_search,omitempty"` // search domains; empty: the node's
+	Stdin     bool     `protobuf:"varint,42,opt,name=stdin,proto3" json:"stdin,omitempty"`                         // standard input stays open, for `orch attach`
+	// How commands make the image. `image` is then only a name for people, and never pulled.
+	Build *BuildSpec `protobuf:"bytes,43,opt,name=build,proto3" json:"build,omitempty"`
+	// With `build`, in a release: what the task runs, sorted by platform. The stack has a row for each.
+	Images        []*PlatformImage `protobuf:"bytes,44,rep,name=images,proto3" json:"images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1081,6 +1085,245 @@ func (x *TaskSpec) GetStdin() bool {
 	return false
 }
 
+func (x *TaskSpec) GetBuild() *BuildSpec {
+	if x != nil {
+		return x.Build
+	}
+	return nil
+}
+
+func (x *TaskSpec) GetImages() []*PlatformImage {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+// BuildSpec says how a command makes an image on the machine that it runs on. One of context, image and command is set.
+// Paths are relative to the folder of the root playbook, with slashes.
+type BuildSpec struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Context    string                 `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`       // folder for `docker build`
+	Dockerfile string                 `protobuf:"bytes,2,opt,name=dockerfile,proto3" json:"dockerfile,omitempty"` // path from the context; empty: Dockerfile
+	Target     string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	Args       map[string]string      `protobuf:"bytes,4,rep,name=args,proto3" json:"args,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Secrets    []*BuildSecret         `protobuf:"bytes,5,rep,name=secrets,proto3" json:"secrets,omitempty"`     // sorted by id
+	Platforms  []string               `protobuf:"bytes,6,rep,name=platforms,proto3" json:"platforms,omitempty"` // sorted; empty: those of the nodes that may run the task
+	Image      string                 `protobuf:"bytes,7,opt,name=image,proto3" json:"image,omitempty"`         // name of an image in the operator's Docker
+	Command    []string               `protobuf:"bytes,8,rep,name=command,proto3" json:"command,omitempty"`     // writes an image archive
+	// The folder of the package that declares the build, which no file of it may leave; empty: no package does.
+	Within        string `protobuf:"bytes,9,opt,name=within,proto3" json:"within,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BuildSpec) Reset() {
+	*x = BuildSpec{}
+	mi := &file_engine_api_spec_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BuildSpec) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BuildSpec) ProtoMessage() {}
+
+func (x *BuildSpec) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_spec_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BuildSpec.ProtoReflect.Descriptor instead.
+func (*BuildSpec) Descriptor() ([]byte, []int) {
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BuildSpec) GetContext() string {
+	if x != nil {
+		return x.Context
+	}
+	return ""
+}
+
+func (x *BuildSpec) GetDockerfile() string {
+	if x != nil {
+		return x.Dockerfile
+	}
+	return ""
+}
+
+func (x *BuildSpec) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *BuildSpec) GetArgs() map[string]string {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *BuildSpec) GetSecrets() []*BuildSecret {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+func (x *BuildSpec) GetPlatforms() []string {
+	if x != nil {
+		return x.Platforms
+	}
+	return nil
+}
+
+func (x *BuildSpec) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+func (x *BuildSpec) GetCommand() []string {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *BuildSpec) GetWithin() string {
+	if x != nil {
+		return x.Within
+	}
+	return ""
+}
+
+// BuildSecret is a value that a build may mount. It stays on the machine that builds. One of env and file is set.
+type BuildSecret struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Env           string                 `protobuf:"bytes,2,opt,name=env,proto3" json:"env,omitempty"`
+	File          string                 `protobuf:"bytes,3,opt,name=file,proto3" json:"file,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BuildSecret) Reset() {
+	*x = BuildSecret{}
+	mi := &file_engine_api_spec_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BuildSecret) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BuildSecret) ProtoMessage() {}
+
+func (x *BuildSecret) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_spec_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BuildSecret.ProtoReflect.Descriptor instead.
+func (*BuildSecret) Descriptor() ([]byte, []int) {
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *BuildSecret) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *BuildSecret) GetEnv() string {
+	if x != nil {
+		return x.Env
+	}
+	return ""
+}
+
+func (x *BuildSecret) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
+}
+
+// PlatformImage is the image that a task runs on nodes of one platform.
+type PlatformImage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Platform      string                 `protobuf:"bytes,1,opt,name=platform,proto3" json:"platform,omitempty"` // linux/amd64
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`             // as in Image
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlatformImage) Reset() {
+	*x = PlatformImage{}
+	mi := &file_engine_api_spec_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlatformImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlatformImage) ProtoMessage() {}
+
+func (x *PlatformImage) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_spec_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlatformImage.ProtoReflect.Descriptor instead.
+func (*PlatformImage) Descriptor() ([]byte, []int) {
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PlatformImage) GetPlatform() string {
+	if x != nil {
+		return x.Platform
+	}
+	return ""
+}
+
+func (x *PlatformImage) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 // Sidecar is a program that runs beside that of a task, as a part of it. It starts before or after
 // that, and when it ends, it is restarted alone, or the task is.
 type Sidecar struct {
@@ -1097,7 +1340,7 @@ type Sidecar struct {
 
 func (x *Sidecar) Reset() {
 	*x = Sidecar{}
-	mi := &file_engine_api_spec_proto_msgTypes[6]
+	mi := &file_engine_api_spec_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1352,7 @@ func (x *Sidecar) String() string {
 func (*Sidecar) ProtoMessage() {}
 
 func (x *Sidecar) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[6]
+	mi := &file_engine_api_spec_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1365,7 @@ func (x *Sidecar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sidecar.ProtoReflect.Descriptor instead.
 func (*Sidecar) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Sidecar) GetName() string {
@@ -1173,7 +1416,7 @@ type HostPort struct {
 
 func (x *HostPort) Reset() {
 	*x = HostPort{}
-	mi := &file_engine_api_spec_proto_msgTypes[7]
+	mi := &file_engine_api_spec_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1185,7 +1428,7 @@ func (x *HostPort) String() string {
 func (*HostPort) ProtoMessage() {}
 
 func (x *HostPort) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[7]
+	mi := &file_engine_api_spec_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1198,7 +1441,7 @@ func (x *HostPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostPort.ProtoReflect.Descriptor instead.
 func (*HostPort) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *HostPort) GetPort() uint32 {
@@ -1245,7 +1488,7 @@ type PortSpec struct {
 
 func (x *PortSpec) Reset() {
 	*x = PortSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[8]
+	mi := &file_engine_api_spec_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1500,7 @@ func (x *PortSpec) String() string {
 func (*PortSpec) ProtoMessage() {}
 
 func (x *PortSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[8]
+	mi := &file_engine_api_spec_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1513,7 @@ func (x *PortSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortSpec.ProtoReflect.Descriptor instead.
 func (*PortSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PortSpec) GetTarget() uint32 {
@@ -1346,7 +1589,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_engine_api_spec_proto_msgTypes[9]
+	mi := &file_engine_api_spec_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1601,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[9]
+	mi := &file_engine_api_spec_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1614,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Mount) GetType() string {
@@ -1457,7 +1700,7 @@ type FileRef struct {
 
 func (x *FileRef) Reset() {
 	*x = FileRef{}
-	mi := &file_engine_api_spec_proto_msgTypes[10]
+	mi := &file_engine_api_spec_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1712,7 @@ func (x *FileRef) String() string {
 func (*FileRef) ProtoMessage() {}
 
 func (x *FileRef) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[10]
+	mi := &file_engine_api_spec_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1725,7 @@ func (x *FileRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRef.ProtoReflect.Descriptor instead.
 func (*FileRef) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FileRef) GetName() string {
@@ -1556,7 +1799,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_engine_api_spec_proto_msgTypes[11]
+	mi := &file_engine_api_spec_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1811,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[11]
+	mi := &file_engine_api_spec_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1824,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *HealthCheck) GetType() string {
@@ -1675,7 +1918,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_engine_api_spec_proto_msgTypes[12]
+	mi := &file_engine_api_spec_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1930,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[12]
+	mi := &file_engine_api_spec_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1943,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Resources) GetCpusMilli() int64 {
@@ -1759,7 +2002,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_engine_api_spec_proto_msgTypes[13]
+	mi := &file_engine_api_spec_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1771,7 +2014,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[13]
+	mi := &file_engine_api_spec_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1784,7 +2027,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Placement) GetConstraints() []string {
@@ -1828,7 +2071,7 @@ type Dependency struct {
 
 func (x *Dependency) Reset() {
 	*x = Dependency{}
-	mi := &file_engine_api_spec_proto_msgTypes[14]
+	mi := &file_engine_api_spec_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +2083,7 @@ func (x *Dependency) String() string {
 func (*Dependency) ProtoMessage() {}
 
 func (x *Dependency) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[14]
+	mi := &file_engine_api_spec_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +2096,7 @@ func (x *Dependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
 func (*Dependency) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Dependency) GetService() string {
@@ -1907,7 +2150,7 @@ type RolloutPolicy struct {
 
 func (x *RolloutPolicy) Reset() {
 	*x = RolloutPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[15]
+	mi := &file_engine_api_spec_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +2162,7 @@ func (x *RolloutPolicy) String() string {
 func (*RolloutPolicy) ProtoMessage() {}
 
 func (x *RolloutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[15]
+	mi := &file_engine_api_spec_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +2175,7 @@ func (x *RolloutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutPolicy.ProtoReflect.Descriptor instead.
 func (*RolloutPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RolloutPolicy) GetParallelism() string {
@@ -2054,7 +2297,7 @@ type RestartPolicy struct {
 
 func (x *RestartPolicy) Reset() {
 	*x = RestartPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[16]
+	mi := &file_engine_api_spec_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2066,7 +2309,7 @@ func (x *RestartPolicy) String() string {
 func (*RestartPolicy) ProtoMessage() {}
 
 func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[16]
+	mi := &file_engine_api_spec_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2079,7 +2322,7 @@ func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPolicy.ProtoReflect.Descriptor instead.
 func (*RestartPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RestartPolicy) GetCondition() string {
@@ -2143,7 +2386,7 @@ type JobPolicy struct {
 
 func (x *JobPolicy) Reset() {
 	*x = JobPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[17]
+	mi := &file_engine_api_spec_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2155,7 +2398,7 @@ func (x *JobPolicy) String() string {
 func (*JobPolicy) ProtoMessage() {}
 
 func (x *JobPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[17]
+	mi := &file_engine_api_spec_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2168,7 +2411,7 @@ func (x *JobPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPolicy.ProtoReflect.Descriptor instead.
 func (*JobPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobPolicy) GetSchedule() string {
@@ -2259,7 +2502,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_engine_api_spec_proto_msgTypes[18]
+	mi := &file_engine_api_spec_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2271,7 +2514,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[18]
+	mi := &file_engine_api_spec_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2284,7 +2527,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Probe) GetType() string {
@@ -2396,7 +2639,7 @@ type LogPolicy struct {
 
 func (x *LogPolicy) Reset() {
 	*x = LogPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[19]
+	mi := &file_engine_api_spec_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2408,7 +2651,7 @@ func (x *LogPolicy) String() string {
 func (*LogPolicy) ProtoMessage() {}
 
 func (x *LogPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[19]
+	mi := &file_engine_api_spec_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2421,7 +2664,7 @@ func (x *LogPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPolicy.ProtoReflect.Descriptor instead.
 func (*LogPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LogPolicy) GetDriver() string {
@@ -2463,7 +2706,7 @@ type NetworkSpec struct {
 
 func (x *NetworkSpec) Reset() {
 	*x = NetworkSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[20]
+	mi := &file_engine_api_spec_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +2718,7 @@ func (x *NetworkSpec) String() string {
 func (*NetworkSpec) ProtoMessage() {}
 
 func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[20]
+	mi := &file_engine_api_spec_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +2731,7 @@ func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSpec.ProtoReflect.Descriptor instead.
 func (*NetworkSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NetworkSpec) GetName() string {
@@ -2564,7 +2807,7 @@ type VolumeSpec struct {
 
 func (x *VolumeSpec) Reset() {
 	*x = VolumeSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[21]
+	mi := &file_engine_api_spec_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2576,7 +2819,7 @@ func (x *VolumeSpec) String() string {
 func (*VolumeSpec) ProtoMessage() {}
 
 func (x *VolumeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[21]
+	mi := &file_engine_api_spec_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2589,7 +2832,7 @@ func (x *VolumeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSpec.ProtoReflect.Descriptor instead.
 func (*VolumeSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VolumeSpec) GetName() string {
@@ -2669,7 +2912,7 @@ type SecretSpec struct {
 
 func (x *SecretSpec) Reset() {
 	*x = SecretSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[22]
+	mi := &file_engine_api_spec_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2681,7 +2924,7 @@ func (x *SecretSpec) String() string {
 func (*SecretSpec) ProtoMessage() {}
 
 func (x *SecretSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[22]
+	mi := &file_engine_api_spec_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2694,7 +2937,7 @@ func (x *SecretSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSpec.ProtoReflect.Descriptor instead.
 func (*SecretSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SecretSpec) GetName() string {
@@ -2752,7 +2995,7 @@ type SecretSource struct {
 
 func (x *SecretSource) Reset() {
 	*x = SecretSource{}
-	mi := &file_engine_api_spec_proto_msgTypes[23]
+	mi := &file_engine_api_spec_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +3007,7 @@ func (x *SecretSource) String() string {
 func (*SecretSource) ProtoMessage() {}
 
 func (x *SecretSource) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[23]
+	mi := &file_engine_api_spec_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +3020,7 @@ func (x *SecretSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSource.ProtoReflect.Descriptor instead.
 func (*SecretSource) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SecretSource) GetEnv() string {
@@ -2820,7 +3063,7 @@ type EncryptedFile struct {
 
 func (x *EncryptedFile) Reset() {
 	*x = EncryptedFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[24]
+	mi := &file_engine_api_spec_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2832,7 +3075,7 @@ func (x *EncryptedFile) String() string {
 func (*EncryptedFile) ProtoMessage() {}
 
 func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[24]
+	mi := &file_engine_api_spec_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2845,7 +3088,7 @@ func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptedFile.ProtoReflect.Descriptor instead.
 func (*EncryptedFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *EncryptedFile) GetPath() string {
@@ -2880,7 +3123,7 @@ type GivenSecret struct {
 
 func (x *GivenSecret) Reset() {
 	*x = GivenSecret{}
-	mi := &file_engine_api_spec_proto_msgTypes[25]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +3135,7 @@ func (x *GivenSecret) String() string {
 func (*GivenSecret) ProtoMessage() {}
 
 func (x *GivenSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[25]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +3148,7 @@ func (x *GivenSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenSecret.ProtoReflect.Descriptor instead.
 func (*GivenSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GivenSecret) GetName() string {
@@ -2936,7 +3179,7 @@ type ConfigSpec struct {
 
 func (x *ConfigSpec) Reset() {
 	*x = ConfigSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[26]
+	mi := &file_engine_api_spec_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2948,7 +3191,7 @@ func (x *ConfigSpec) String() string {
 func (*ConfigSpec) ProtoMessage() {}
 
 func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[26]
+	mi := &file_engine_api_spec_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2961,7 +3204,7 @@ func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigSpec.ProtoReflect.Descriptor instead.
 func (*ConfigSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ConfigSpec) GetName() string {
@@ -3011,7 +3254,7 @@ type Bundle struct {
 
 func (x *Bundle) Reset() {
 	*x = Bundle{}
-	mi := &file_engine_api_spec_proto_msgTypes[27]
+	mi := &file_engine_api_spec_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3023,7 +3266,7 @@ func (x *Bundle) String() string {
 func (*Bundle) ProtoMessage() {}
 
 func (x *Bundle) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[27]
+	mi := &file_engine_api_spec_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3036,7 +3279,7 @@ func (x *Bundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bundle.ProtoReflect.Descriptor instead.
 func (*Bundle) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Bundle) GetRoot() string {
@@ -3070,7 +3313,7 @@ type BundleFile struct {
 
 func (x *BundleFile) Reset() {
 	*x = BundleFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[28]
+	mi := &file_engine_api_spec_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3082,7 +3325,7 @@ func (x *BundleFile) String() string {
 func (*BundleFile) ProtoMessage() {}
 
 func (x *BundleFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[28]
+	mi := &file_engine_api_spec_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3095,7 +3338,7 @@ func (x *BundleFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleFile.ProtoReflect.Descriptor instead.
 func (*BundleFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *BundleFile) GetPath() string {
@@ -3128,7 +3371,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_engine_api_spec_proto_msgTypes[29]
+	mi := &file_engine_api_spec_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +3383,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[29]
+	mi := &file_engine_api_spec_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +3396,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Change) GetAction() string {
@@ -3210,7 +3453,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_engine_api_spec_proto_msgTypes[30]
+	mi := &file_engine_api_spec_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3222,7 +3465,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[30]
+	mi := &file_engine_api_spec_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3235,7 +3478,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -3361,7 +3604,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fDigestsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc2\r\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x0e\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\aruntime\x18\x01 \x01(\tR\aruntime\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x1e\n" +
@@ -3419,7 +3662,9 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"dns_search\x18) \x03(\tB\x04\x88\xb5\x18\n" +
 	"R\tdnsSearch\x12\x1a\n" +
 	"\x05stdin\x18* \x01(\bB\x04\x88\xb5\x18\n" +
-	"R\x05stdin\x1a6\n" +
+	"R\x05stdin\x12.\n" +
+	"\x05build\x18+ \x01(\v2\x12.orch.v1.BuildSpecB\x04\x88\xb5\x18\vR\x05build\x124\n" +
+	"\x06images\x18, \x03(\v2\x16.orch.v1.PlatformImageB\x04\x88\xb5\x18\vR\x06images\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -3431,7 +3676,29 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fExtraHostsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8c\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x94\x03\n" +
+	"\tBuildSpec\x12\x1e\n" +
+	"\acontext\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\acontext\x12$\n" +
+	"\n" +
+	"dockerfile\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\n" +
+	"dockerfile\x12\x1c\n" +
+	"\x06target\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\x06target\x126\n" +
+	"\x04args\x18\x04 \x03(\v2\x1c.orch.v1.BuildSpec.ArgsEntryB\x04\x88\xb5\x18\vR\x04args\x124\n" +
+	"\asecrets\x18\x05 \x03(\v2\x14.orch.v1.BuildSecretB\x04\x88\xb5\x18\vR\asecrets\x12\"\n" +
+	"\tplatforms\x18\x06 \x03(\tB\x04\x88\xb5\x18\vR\tplatforms\x12\x1a\n" +
+	"\x05image\x18\a \x01(\tB\x04\x88\xb5\x18\vR\x05image\x12\x1e\n" +
+	"\acommand\x18\b \x03(\tB\x04\x88\xb5\x18\vR\acommand\x12\x1c\n" +
+	"\x06within\x18\t \x01(\tB\x04\x88\xb5\x18\vR\x06within\x1a7\n" +
+	"\tArgsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"U\n" +
+	"\vBuildSecret\x12\x14\n" +
+	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x16\n" +
+	"\x03env\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x03env\x12\x18\n" +
+	"\x04file\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\x04file\"G\n" +
+	"\rPlatformImage\x12 \n" +
+	"\bplatform\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\bplatform\x12\x14\n" +
+	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\"\x8c\x01\n" +
 	"\aSidecar\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\tR\x05start\x12\x18\n" +
@@ -3657,7 +3924,7 @@ func file_engine_api_spec_proto_rawDescGZIP() []byte {
 	return file_engine_api_spec_proto_rawDescData
 }
 
-var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_engine_api_spec_proto_goTypes = []any{
 	(*StackSpec)(nil),           // 0: orch.v1.StackSpec
 	(*NotifySpec)(nil),          // 1: orch.v1.NotifySpec
@@ -3665,118 +3932,126 @@ var file_engine_api_spec_proto_goTypes = []any{
 	(*AlertSpec)(nil),           // 3: orch.v1.AlertSpec
 	(*RouteSpec)(nil),           // 4: orch.v1.RouteSpec
 	(*TaskSpec)(nil),            // 5: orch.v1.TaskSpec
-	(*Sidecar)(nil),             // 6: orch.v1.Sidecar
-	(*HostPort)(nil),            // 7: orch.v1.HostPort
-	(*PortSpec)(nil),            // 8: orch.v1.PortSpec
-	(*Mount)(nil),               // 9: orch.v1.Mount
-	(*FileRef)(nil),             // 10: orch.v1.FileRef
-	(*HealthCheck)(nil),         // 11: orch.v1.HealthCheck
-	(*Resources)(nil),           // 12: orch.v1.Resources
-	(*Placement)(nil),           // 13: orch.v1.Placement
-	(*Dependency)(nil),          // 14: orch.v1.Dependency
-	(*RolloutPolicy)(nil),       // 15: orch.v1.RolloutPolicy
-	(*RestartPolicy)(nil),       // 16: orch.v1.RestartPolicy
-	(*JobPolicy)(nil),           // 17: orch.v1.JobPolicy
-	(*Probe)(nil),               // 18: orch.v1.Probe
-	(*LogPolicy)(nil),           // 19: orch.v1.LogPolicy
-	(*NetworkSpec)(nil),         // 20: orch.v1.NetworkSpec
-	(*VolumeSpec)(nil),          // 21: orch.v1.VolumeSpec
-	(*SecretSpec)(nil),          // 22: orch.v1.SecretSpec
-	(*SecretSource)(nil),        // 23: orch.v1.SecretSource
-	(*EncryptedFile)(nil),       // 24: orch.v1.EncryptedFile
-	(*GivenSecret)(nil),         // 25: orch.v1.GivenSecret
-	(*ConfigSpec)(nil),          // 26: orch.v1.ConfigSpec
-	(*Bundle)(nil),              // 27: orch.v1.Bundle
-	(*BundleFile)(nil),          // 28: orch.v1.BundleFile
-	(*Change)(nil),              // 29: orch.v1.Change
-	(*FieldChange)(nil),         // 30: orch.v1.FieldChange
-	nil,                         // 31: orch.v1.StackSpec.LabelsEntry
-	nil,                         // 32: orch.v1.ServiceSpec.LabelsEntry
-	nil,                         // 33: orch.v1.RouteSpec.HeadersEntry
-	nil,                         // 34: orch.v1.RouteSpec.RequestHeadersEntry
-	nil,                         // 35: orch.v1.RouteSpec.DigestsEntry
-	nil,                         // 36: orch.v1.TaskSpec.EnvEntry
-	nil,                         // 37: orch.v1.TaskSpec.SysctlsEntry
-	nil,                         // 38: orch.v1.TaskSpec.UlimitsEntry
-	nil,                         // 39: orch.v1.TaskSpec.ExtraHostsEntry
-	nil,                         // 40: orch.v1.Probe.MarginsEntry
-	nil,                         // 41: orch.v1.LogPolicy.OptionsEntry
-	nil,                         // 42: orch.v1.NetworkSpec.LabelsEntry
-	nil,                         // 43: orch.v1.VolumeSpec.OptionsEntry
-	(*durationpb.Duration)(nil), // 44: google.protobuf.Duration
+	(*BuildSpec)(nil),           // 6: orch.v1.BuildSpec
+	(*BuildSecret)(nil),         // 7: orch.v1.BuildSecret
+	(*PlatformImage)(nil),       // 8: orch.v1.PlatformImage
+	(*Sidecar)(nil),             // 9: orch.v1.Sidecar
+	(*HostPort)(nil),            // 10: orch.v1.HostPort
+	(*PortSpec)(nil),            // 11: orch.v1.PortSpec
+	(*Mount)(nil),               // 12: orch.v1.Mount
+	(*FileRef)(nil),             // 13: orch.v1.FileRef
+	(*HealthCheck)(nil),         // 14: orch.v1.HealthCheck
+	(*Resources)(nil),           // 15: orch.v1.Resources
+	(*Placement)(nil),           // 16: orch.v1.Placement
+	(*Dependency)(nil),          // 17: orch.v1.Dependency
+	(*RolloutPolicy)(nil),       // 18: orch.v1.RolloutPolicy
+	(*RestartPolicy)(nil),       // 19: orch.v1.RestartPolicy
+	(*JobPolicy)(nil),           // 20: orch.v1.JobPolicy
+	(*Probe)(nil),               // 21: orch.v1.Probe
+	(*LogPolicy)(nil),           // 22: orch.v1.LogPolicy
+	(*NetworkSpec)(nil),         // 23: orch.v1.NetworkSpec
+	(*VolumeSpec)(nil),          // 24: orch.v1.VolumeSpec
+	(*SecretSpec)(nil),          // 25: orch.v1.SecretSpec
+	(*SecretSource)(nil),        // 26: orch.v1.SecretSource
+	(*EncryptedFile)(nil),       // 27: orch.v1.EncryptedFile
+	(*GivenSecret)(nil),         // 28: orch.v1.GivenSecret
+	(*ConfigSpec)(nil),          // 29: orch.v1.ConfigSpec
+	(*Bundle)(nil),              // 30: orch.v1.Bundle
+	(*BundleFile)(nil),          // 31: orch.v1.BundleFile
+	(*Change)(nil),              // 32: orch.v1.Change
+	(*FieldChange)(nil),         // 33: orch.v1.FieldChange
+	nil,                         // 34: orch.v1.StackSpec.LabelsEntry
+	nil,                         // 35: orch.v1.ServiceSpec.LabelsEntry
+	nil,                         // 36: orch.v1.RouteSpec.HeadersEntry
+	nil,                         // 37: orch.v1.RouteSpec.RequestHeadersEntry
+	nil,                         // 38: orch.v1.RouteSpec.DigestsEntry
+	nil,                         // 39: orch.v1.TaskSpec.EnvEntry
+	nil,                         // 40: orch.v1.TaskSpec.SysctlsEntry
+	nil,                         // 41: orch.v1.TaskSpec.UlimitsEntry
+	nil,                         // 42: orch.v1.TaskSpec.ExtraHostsEntry
+	nil,                         // 43: orch.v1.BuildSpec.ArgsEntry
+	nil,                         // 44: orch.v1.Probe.MarginsEntry
+	nil,                         // 45: orch.v1.LogPolicy.OptionsEntry
+	nil,                         // 46: orch.v1.NetworkSpec.LabelsEntry
+	nil,                         // 47: orch.v1.VolumeSpec.OptionsEntry
+	(*durationpb.Duration)(nil), // 48: google.protobuf.Duration
 }
 var file_engine_api_spec_proto_depIdxs = []int32{
 	2,  // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
-	20, // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
-	21, // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
-	22, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
-	26, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
-	31, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
+	23, // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
+	24, // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
+	25, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
+	29, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
+	34, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
 	1,  // 6: orch.v1.StackSpec.notify:type_name -> orch.v1.NotifySpec
 	5,  // 7: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
-	8,  // 8: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
-	13, // 9: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
-	14, // 10: orch.v1.ServiceSpec.depends_on:type_name -> orch.v1.Dependency
-	15, // 11: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
-	15, // 12: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
-	16, // 13: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
-	32, // 14: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
-	17, // 15: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
-	44, // 16: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
+	11, // 8: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
+	16, // 9: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
+	17, // 10: orch.v1.ServiceSpec.depends_on:type_name -> orch.v1.Dependency
+	18, // 11: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
+	18, // 12: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
+	19, // 13: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
+	35, // 14: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
+	20, // 15: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
+	48, // 16: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
 	4,  // 17: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
 	3,  // 18: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
-	18, // 19: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
-	44, // 20: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
-	44, // 21: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
-	44, // 22: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
-	33, // 23: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
-	34, // 24: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
-	44, // 25: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
-	35, // 26: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
-	36, // 27: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
-	9,  // 28: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
-	10, // 29: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
-	10, // 30: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
-	11, // 31: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
-	11, // 32: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
-	12, // 33: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
-	44, // 34: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
-	44, // 35: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
-	37, // 36: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
-	38, // 37: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
-	19, // 38: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
-	7,  // 39: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
-	6,  // 40: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
-	39, // 41: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
-	5,  // 42: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
-	44, // 43: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	44, // 44: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	44, // 45: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	44, // 46: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	44, // 47: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
-	44, // 48: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
-	44, // 49: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
-	44, // 50: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
-	44, // 51: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	44, // 52: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
-	44, // 53: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	44, // 54: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
-	44, // 55: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
-	44, // 56: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
-	44, // 57: orch.v1.Probe.window:type_name -> google.protobuf.Duration
-	40, // 58: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
-	41, // 59: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
-	42, // 60: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
-	43, // 61: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
-	23, // 62: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	24, // 63: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
-	28, // 64: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	30, // 65: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	66, // [66:66] is the sub-list for method output_type
-	66, // [66:66] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	21, // 19: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
+	48, // 20: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
+	48, // 21: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
+	48, // 22: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
+	36, // 23: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
+	37, // 24: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
+	48, // 25: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
+	38, // 26: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
+	39, // 27: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
+	12, // 28: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
+	13, // 29: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
+	13, // 30: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
+	14, // 31: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
+	14, // 32: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
+	15, // 33: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
+	48, // 34: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
+	48, // 35: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
+	40, // 36: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
+	41, // 37: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
+	22, // 38: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
+	10, // 39: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
+	9,  // 40: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
+	42, // 41: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
+	6,  // 42: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
+	8,  // 43: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
+	43, // 44: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
+	7,  // 45: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
+	5,  // 46: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
+	48, // 47: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	48, // 48: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	48, // 49: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	48, // 50: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	48, // 51: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
+	48, // 52: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
+	48, // 53: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
+	48, // 54: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
+	48, // 55: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	48, // 56: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
+	48, // 57: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	48, // 58: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
+	48, // 59: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
+	48, // 60: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
+	48, // 61: orch.v1.Probe.window:type_name -> google.protobuf.Duration
+	44, // 62: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
+	45, // 63: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
+	46, // 64: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
+	47, // 65: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
+	26, // 66: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	27, // 67: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	31, // 68: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	33, // 69: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }
@@ -3785,14 +4060,14 @@ func file_engine_api_spec_proto_init() {
 		return
 	}
 	file_engine_api_since_proto_init()
-	file_engine_api_spec_proto_msgTypes[18].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_spec_proto_rawDesc), len(file_engine_api_spec_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   44,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1450,7 +1450,9 @@ type RuntimeFacts struct {
 	HostSettings bool `protobuf:"varint,10,opt,name=host_settings,json=hostSettings,proto3" json:"host_settings,omitempty"`
 	Reloads      bool `protobuf:"varint,11,opt,name=reloads,proto3" json:"reloads,omitempty"` // the agent knows on_change, dns, dns_search and stdin
 	// Why the agent can't connect to the addresses of containers; empty: it can.
-	Isolated      string `protobuf:"bytes,12,opt,name=isolated,proto3" json:"isolated,omitempty"`
+	Isolated string `protobuf:"bytes,12,opt,name=isolated,proto3" json:"isolated,omitempty"`
+	// Of its containers, such as linux/arm64. Docker's may differ from the agent's; empty: the agent's.
+	Platform      string `protobuf:"bytes,13,opt,name=platform,proto3" json:"platform,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1565,6 +1567,13 @@ func (x *RuntimeFacts) GetReloads() bool {
 func (x *RuntimeFacts) GetIsolated() string {
 	if x != nil {
 		return x.Isolated
+	}
+	return ""
+}
+
+func (x *RuntimeFacts) GetPlatform() string {
+	if x != nil {
+		return x.Platform
 	}
 	return ""
 }
@@ -5653,7 +5662,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x04last\x18\x06 \x01(\rR\x04last\x129\n" +
 	"\n" +
 	"created_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12\x10\n" +
-	"\x03mtu\x18\b \x01(\x05R\x03mtu\"\xc9\x03\n" +
+	"\x03mtu\x18\b \x01(\x05R\x03mtu\"\xef\x03\n" +
 	"\fRuntimeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -5668,7 +5677,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	" \x01(\bB\b\x88\xb5\x18\b\x90\xb5\x18\x01R\fhostSettings\x12\"\n" +
 	"\areloads\x18\v \x01(\bB\b\x88\xb5\x18\n" +
 	"\x90\xb5\x18\x01R\areloads\x12$\n" +
-	"\bisolated\x18\f \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\bisolated\"f\n" +
+	"\bisolated\x18\f \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\bisolated\x12$\n" +
+	"\bplatform\x18\r \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\bplatform\"f\n" +
 	"\x05Guest\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12%\n" +

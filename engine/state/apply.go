@@ -49,6 +49,14 @@ func (w *writer) command(c *api.Command) error {
 		return w.putSecretRotation(k.PutSecretRotation)
 	case *api.Command_ChangeVolumes:
 		return w.changeVolumes(k.ChangeVolumes)
+	case *api.Command_PutImage:
+		return w.putImage(k.PutImage)
+	case *api.Command_RemoveImage:
+		return w.removeImage(k.RemoveImage)
+	case *api.Command_PutRegistryLogin:
+		return w.putRegistryLogin(k.PutRegistryLogin)
+	case *api.Command_RemoveRegistryLogin:
+		return w.removeRegistryLogin(k.RemoveRegistryLogin)
 	case *api.Command_SignalRollout:
 		return w.signalRollout(k.SignalRollout)
 	case *api.Command_SetCluster:

@@ -32,9 +32,11 @@ var (
 	webhookTable  = table((*api.Webhook).GetName)
 	auditTable    = table(func(e *api.AuditEntry) string { return auditID(e.Number) })
 	volumeTable   = table((*api.Volume).Key)
+	imageTable    = table(func(i *api.Image) string { return imageID(i.Stack, i.Id) })
 	ticketTable   = table(func(*api.TicketKeys) string { return "tickets" })
 
 	secretRotationTable = table((*api.SecretRotation).GetName)
+	registryLoginTable  = table(func(l *api.RegistryLogin) string { return registryLoginID(l.Host, l.Stacks) })
 )
 
 // The indexes. What belongs to a stack or a service needs none, as its id starts with theirs.
@@ -109,6 +111,10 @@ func one[T any](key func(T) string) func(T) []string {
 // All ids are built here, so that they sort and read alike.
 
 func releaseID(stack string, number uint64) string { return fmt.Sprintf("%s:%016x", stack, number) }
+
+func imageID(stack, id string) string { return stack + "/" + id }
+
+func registryLoginID(host, stacks string) string { return host + " " + stacks }
 
 // VersionID returns the id of a version of a service.
 func VersionID(service, hash string) string { return service + "@" + hash }

@@ -40,6 +40,36 @@ const (
 	ClusterServicePlanProcedure = "/orch.v1.ClusterService/Plan"
 	// ClusterServiceApplyProcedure is the fully-qualified name of the ClusterService's Apply RPC.
 	ClusterServiceApplyProcedure = "/orch.v1.ClusterService/Apply"
+	// ClusterServiceFindImagesProcedure is the fully-qualified name of the ClusterService's FindImages
+	// RPC.
+	ClusterServiceFindImagesProcedure = "/orch.v1.ClusterService/FindImages"
+	// ClusterServiceBeginPushProcedure is the fully-qualified name of the ClusterService's BeginPush
+	// RPC.
+	ClusterServiceBeginPushProcedure = "/orch.v1.ClusterService/BeginPush"
+	// ClusterServicePushLayerProcedure is the fully-qualified name of the ClusterService's PushLayer
+	// RPC.
+	ClusterServicePushLayerProcedure = "/orch.v1.ClusterService/PushLayer"
+	// ClusterServiceCommitImageProcedure is the fully-qualified name of the ClusterService's
+	// CommitImage RPC.
+	ClusterServiceCommitImageProcedure = "/orch.v1.ClusterService/CommitImage"
+	// ClusterServiceListImagesProcedure is the fully-qualified name of the ClusterService's ListImages
+	// RPC.
+	ClusterServiceListImagesProcedure = "/orch.v1.ClusterService/ListImages"
+	// ClusterServicePlanImagePruneProcedure is the fully-qualified name of the ClusterService's
+	// PlanImagePrune RPC.
+	ClusterServicePlanImagePruneProcedure = "/orch.v1.ClusterService/PlanImagePrune"
+	// ClusterServicePruneImagesProcedure is the fully-qualified name of the ClusterService's
+	// PruneImages RPC.
+	ClusterServicePruneImagesProcedure = "/orch.v1.ClusterService/PruneImages"
+	// ClusterServicePutRegistryLoginProcedure is the fully-qualified name of the ClusterService's
+	// PutRegistryLogin RPC.
+	ClusterServicePutRegistryLoginProcedure = "/orch.v1.ClusterService/PutRegistryLogin"
+	// ClusterServiceListRegistryLoginsProcedure is the fully-qualified name of the ClusterService's
+	// ListRegistryLogins RPC.
+	ClusterServiceListRegistryLoginsProcedure = "/orch.v1.ClusterService/ListRegistryLogins"
+	// ClusterServiceDeleteRegistryLoginProcedure is the fully-qualified name of the ClusterService's
+	// DeleteRegistryLogin RPC.
+	ClusterServiceDeleteRegistryLoginProcedure = "/orch.v1.ClusterService/DeleteRegistryLogin"
 	// ClusterServiceWatchStackProcedure is the fully-qualified name of the ClusterService's WatchStack
 	// RPC.
 	ClusterServiceWatchStackProcedure = "/orch.v1.ClusterService/WatchStack"
@@ -264,6 +294,22 @@ type ClusterServiceClient interface {
 	Plan(context.Context, *connect.Request[api.PlanRequest]) (*connect.Response[api.PlanResponse], error)
 	// Apply evaluates a bundle and commits it as the stack's next release.
 	Apply(context.Context, *connect.Request[api.ApplyRequest]) (*connect.Response[api.ApplyResponse], error)
+	// FindImages says which platforms a stack's builds need, and which images the stack has for their sources.
+	FindImages(context.Context, *connect.Request[api.FindImagesRequest]) (*connect.Response[api.FindImagesResponse], error)
+	// BeginPush says which layers of an image have to be pushed.
+	BeginPush(context.Context, *connect.Request[api.BeginPushRequest]) (*connect.Response[api.BeginPushResponse], error)
+	// PushLayer stores a layer on the engine that receives it. It continues an upload that was interrupted.
+	PushLayer(context.Context) *connect.BidiStreamForClient[api.PushLayerRequest, api.PushLayerResponse]
+	// CommitImage stores an image's row, once a majority of the engines has synced its layers.
+	CommitImage(context.Context, *connect.Request[api.CommitImageRequest]) (*connect.ServerStreamForClient[api.CommitImageResponse], error)
+	// ListImages asks engines and nodes which images they have.
+	ListImages(context.Context, *connect.Request[api.ListImagesRequest]) (*connect.Response[api.ListImagesResponse], error)
+	// PlanImagePrune returns the images that engines and nodes can do without.
+	PlanImagePrune(context.Context, *connect.Request[api.PlanImagePruneRequest]) (*connect.Response[api.PlanImagePruneResponse], error)
+	PruneImages(context.Context, *connect.Request[api.PruneImagesRequest]) (*connect.Response[api.PruneImagesResponse], error)
+	PutRegistryLogin(context.Context, *connect.Request[api.PutRegistryLoginRequest]) (*connect.Response[api.PutRegistryLoginResponse], error)
+	ListRegistryLogins(context.Context, *connect.Request[api.ListRegistryLoginsRequest]) (*connect.Response[api.ListRegistryLoginsResponse], error)
+	DeleteRegistryLogin(context.Context, *connect.Request[api.DeleteRegistryLoginRequest]) (*connect.Response[api.DeleteRegistryLoginResponse], error)
 	// WatchStack streams a stack's status: the current one first, then each change.
 	WatchStack(context.Context, *connect.Request[api.WatchStackRequest]) (*connect.ServerStreamForClient[api.StackStatus], error)
 	ListStacks(context.Context, *connect.Request[api.ListStacksRequest]) (*connect.Response[api.ListStacksResponse], error)
@@ -421,6 +467,66 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceApplyProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("Apply")),
+			connect.WithClientOptions(opts...),
+		),
+		findImages: connect.NewClient[api.FindImagesRequest, api.FindImagesResponse](
+			httpClient,
+			baseURL+ClusterServiceFindImagesProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("FindImages")),
+			connect.WithClientOptions(opts...),
+		),
+		beginPush: connect.NewClient[api.BeginPushRequest, api.BeginPushResponse](
+			httpClient,
+			baseURL+ClusterServiceBeginPushProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BeginPush")),
+			connect.WithClientOptions(opts...),
+		),
+		pushLayer: connect.NewClient[api.PushLayerRequest, api.PushLayerResponse](
+			httpClient,
+			baseURL+ClusterServicePushLayerProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PushLayer")),
+			connect.WithClientOptions(opts...),
+		),
+		commitImage: connect.NewClient[api.CommitImageRequest, api.CommitImageResponse](
+			httpClient,
+			baseURL+ClusterServiceCommitImageProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CommitImage")),
+			connect.WithClientOptions(opts...),
+		),
+		listImages: connect.NewClient[api.ListImagesRequest, api.ListImagesResponse](
+			httpClient,
+			baseURL+ClusterServiceListImagesProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ListImages")),
+			connect.WithClientOptions(opts...),
+		),
+		planImagePrune: connect.NewClient[api.PlanImagePruneRequest, api.PlanImagePruneResponse](
+			httpClient,
+			baseURL+ClusterServicePlanImagePruneProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PlanImagePrune")),
+			connect.WithClientOptions(opts...),
+		),
+		pruneImages: connect.NewClient[api.PruneImagesRequest, api.PruneImagesResponse](
+			httpClient,
+			baseURL+ClusterServicePruneImagesProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PruneImages")),
+			connect.WithClientOptions(opts...),
+		),
+		putRegistryLogin: connect.NewClient[api.PutRegistryLoginRequest, api.PutRegistryLoginResponse](
+			httpClient,
+			baseURL+ClusterServicePutRegistryLoginProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("PutRegistryLogin")),
+			connect.WithClientOptions(opts...),
+		),
+		listRegistryLogins: connect.NewClient[api.ListRegistryLoginsRequest, api.ListRegistryLoginsResponse](
+			httpClient,
+			baseURL+ClusterServiceListRegistryLoginsProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ListRegistryLogins")),
+			connect.WithClientOptions(opts...),
+		),
+		deleteRegistryLogin: connect.NewClient[api.DeleteRegistryLoginRequest, api.DeleteRegistryLoginResponse](
+			httpClient,
+			baseURL+ClusterServiceDeleteRegistryLoginProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("DeleteRegistryLogin")),
 			connect.WithClientOptions(opts...),
 		),
 		watchStack: connect.NewClient[api.WatchStackRequest, api.StackStatus](
@@ -893,6 +999,16 @@ type clusterServiceClient struct {
 	info                  *connect.Client[api.InfoRequest, api.InfoResponse]
 	plan                  *connect.Client[api.PlanRequest, api.PlanResponse]
 	apply                 *connect.Client[api.ApplyRequest, api.ApplyResponse]
+	findImages            *connect.Client[api.FindImagesRequest, api.FindImagesResponse]
+	beginPush             *connect.Client[api.BeginPushRequest, api.BeginPushResponse]
+	pushLayer             *connect.Client[api.PushLayerRequest, api.PushLayerResponse]
+	commitImage           *connect.Client[api.CommitImageRequest, api.CommitImageResponse]
+	listImages            *connect.Client[api.ListImagesRequest, api.ListImagesResponse]
+	planImagePrune        *connect.Client[api.PlanImagePruneRequest, api.PlanImagePruneResponse]
+	pruneImages           *connect.Client[api.PruneImagesRequest, api.PruneImagesResponse]
+	putRegistryLogin      *connect.Client[api.PutRegistryLoginRequest, api.PutRegistryLoginResponse]
+	listRegistryLogins    *connect.Client[api.ListRegistryLoginsRequest, api.ListRegistryLoginsResponse]
+	deleteRegistryLogin   *connect.Client[api.DeleteRegistryLoginRequest, api.DeleteRegistryLoginResponse]
 	watchStack            *connect.Client[api.WatchStackRequest, api.StackStatus]
 	listStacks            *connect.Client[api.ListStacksRequest, api.ListStacksResponse]
 	listReleases          *connect.Client[api.ListReleasesRequest, api.ListReleasesResponse]
@@ -985,6 +1101,56 @@ func (c *clusterServiceClient) Plan(ctx context.Context, req *connect.Request[ap
 // Apply calls orch.v1.ClusterService.Apply.
 func (c *clusterServiceClient) Apply(ctx context.Context, req *connect.Request[api.ApplyRequest]) (*connect.Response[api.ApplyResponse], error) {
 	return c.apply.CallUnary(ctx, req)
+}
+
+// FindImages calls orch.v1.ClusterService.FindImages.
+func (c *clusterServiceClient) FindImages(ctx context.Context, req *connect.Request[api.FindImagesRequest]) (*connect.Response[api.FindImagesResponse], error) {
+	return c.findImages.CallUnary(ctx, req)
+}
+
+// BeginPush calls orch.v1.ClusterService.BeginPush.
+func (c *clusterServiceClient) BeginPush(ctx context.Context, req *connect.Request[api.BeginPushRequest]) (*connect.Response[api.BeginPushResponse], error) {
+	return c.beginPush.CallUnary(ctx, req)
+}
+
+// PushLayer calls orch.v1.ClusterService.PushLayer.
+func (c *clusterServiceClient) PushLayer(ctx context.Context) *connect.BidiStreamForClient[api.PushLayerRequest, api.PushLayerResponse] {
+	return c.pushLayer.CallBidiStream(ctx)
+}
+
+// CommitImage calls orch.v1.ClusterService.CommitImage.
+func (c *clusterServiceClient) CommitImage(ctx context.Context, req *connect.Request[api.CommitImageRequest]) (*connect.ServerStreamForClient[api.CommitImageResponse], error) {
+	return c.commitImage.CallServerStream(ctx, req)
+}
+
+// ListImages calls orch.v1.ClusterService.ListImages.
+func (c *clusterServiceClient) ListImages(ctx context.Context, req *connect.Request[api.ListImagesRequest]) (*connect.Response[api.ListImagesResponse], error) {
+	return c.listImages.CallUnary(ctx, req)
+}
+
+// PlanImagePrune calls orch.v1.ClusterService.PlanImagePrune.
+func (c *clusterServiceClient) PlanImagePrune(ctx context.Context, req *connect.Request[api.PlanImagePruneRequest]) (*connect.Response[api.PlanImagePruneResponse], error) {
+	return c.planImagePrune.CallUnary(ctx, req)
+}
+
+// PruneImages calls orch.v1.ClusterService.PruneImages.
+func (c *clusterServiceClient) PruneImages(ctx context.Context, req *connect.Request[api.PruneImagesRequest]) (*connect.Response[api.PruneImagesResponse], error) {
+	return c.pruneImages.CallUnary(ctx, req)
+}
+
+// PutRegistryLogin calls orch.v1.ClusterService.PutRegistryLogin.
+func (c *clusterServiceClient) PutRegistryLogin(ctx context.Context, req *connect.Request[api.PutRegistryLoginRequest]) (*connect.Response[api.PutRegistryLoginResponse], error) {
+	return c.putRegistryLogin.CallUnary(ctx, req)
+}
+
+// ListRegistryLogins calls orch.v1.ClusterService.ListRegistryLogins.
+func (c *clusterServiceClient) ListRegistryLogins(ctx context.Context, req *connect.Request[api.ListRegistryLoginsRequest]) (*connect.Response[api.ListRegistryLoginsResponse], error) {
+	return c.listRegistryLogins.CallUnary(ctx, req)
+}
+
+// DeleteRegistryLogin calls orch.v1.ClusterService.DeleteRegistryLogin.
+func (c *clusterServiceClient) DeleteRegistryLogin(ctx context.Context, req *connect.Request[api.DeleteRegistryLoginRequest]) (*connect.Response[api.DeleteRegistryLoginResponse], error) {
+	return c.deleteRegistryLogin.CallUnary(ctx, req)
 }
 
 // WatchStack calls orch.v1.ClusterService.WatchStack.
@@ -1379,6 +1545,22 @@ type ClusterServiceHandler interface {
 	Plan(context.Context, *connect.Request[api.PlanRequest]) (*connect.Response[api.PlanResponse], error)
 	// Apply evaluates a bundle and commits it as the stack's next release.
 	Apply(context.Context, *connect.Request[api.ApplyRequest]) (*connect.Response[api.ApplyResponse], error)
+	// FindImages says which platforms a stack's builds need, and which images the stack has for their sources.
+	FindImages(context.Context, *connect.Request[api.FindImagesRequest]) (*connect.Response[api.FindImagesResponse], error)
+	// BeginPush says which layers of an image have to be pushed.
+	BeginPush(context.Context, *connect.Request[api.BeginPushRequest]) (*connect.Response[api.BeginPushResponse], error)
+	// PushLayer stores a layer on the engine that receives it. It continues an upload that was interrupted.
+	PushLayer(context.Context, *connect.BidiStream[api.PushLayerRequest, api.PushLayerResponse]) error
+	// CommitImage stores an image's row, once a majority of the engines has synced its layers.
+	CommitImage(context.Context, *connect.Request[api.CommitImageRequest], *connect.ServerStream[api.CommitImageResponse]) error
+	// ListImages asks engines and nodes which images they have.
+	ListImages(context.Context, *connect.Request[api.ListImagesRequest]) (*connect.Response[api.ListImagesResponse], error)
+	// PlanImagePrune returns the images that engines and nodes can do without.
+	PlanImagePrune(context.Context, *connect.Request[api.PlanImagePruneRequest]) (*connect.Response[api.PlanImagePruneResponse], error)
+	PruneImages(context.Context, *connect.Request[api.PruneImagesRequest]) (*connect.Response[api.PruneImagesResponse], error)
+	PutRegistryLogin(context.Context, *connect.Request[api.PutRegistryLoginRequest]) (*connect.Response[api.PutRegistryLoginResponse], error)
+	ListRegistryLogins(context.Context, *connect.Request[api.ListRegistryLoginsRequest]) (*connect.Response[api.ListRegistryLoginsResponse], error)
+	DeleteRegistryLogin(context.Context, *connect.Request[api.DeleteRegistryLoginRequest]) (*connect.Response[api.DeleteRegistryLoginResponse], error)
 	// WatchStack streams a stack's status: the current one first, then each change.
 	WatchStack(context.Context, *connect.Request[api.WatchStackRequest], *connect.ServerStream[api.StackStatus]) error
 	ListStacks(context.Context, *connect.Request[api.ListStacksRequest]) (*connect.Response[api.ListStacksResponse], error)
@@ -1532,6 +1714,66 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceApplyProcedure,
 		svc.Apply,
 		connect.WithSchema(clusterServiceMethods.ByName("Apply")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceFindImagesHandler := connect.NewUnaryHandler(
+		ClusterServiceFindImagesProcedure,
+		svc.FindImages,
+		connect.WithSchema(clusterServiceMethods.ByName("FindImages")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBeginPushHandler := connect.NewUnaryHandler(
+		ClusterServiceBeginPushProcedure,
+		svc.BeginPush,
+		connect.WithSchema(clusterServiceMethods.ByName("BeginPush")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePushLayerHandler := connect.NewBidiStreamHandler(
+		ClusterServicePushLayerProcedure,
+		svc.PushLayer,
+		connect.WithSchema(clusterServiceMethods.ByName("PushLayer")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceCommitImageHandler := connect.NewServerStreamHandler(
+		ClusterServiceCommitImageProcedure,
+		svc.CommitImage,
+		connect.WithSchema(clusterServiceMethods.ByName("CommitImage")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceListImagesHandler := connect.NewUnaryHandler(
+		ClusterServiceListImagesProcedure,
+		svc.ListImages,
+		connect.WithSchema(clusterServiceMethods.ByName("ListImages")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePlanImagePruneHandler := connect.NewUnaryHandler(
+		ClusterServicePlanImagePruneProcedure,
+		svc.PlanImagePrune,
+		connect.WithSchema(clusterServiceMethods.ByName("PlanImagePrune")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePruneImagesHandler := connect.NewUnaryHandler(
+		ClusterServicePruneImagesProcedure,
+		svc.PruneImages,
+		connect.WithSchema(clusterServiceMethods.ByName("PruneImages")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServicePutRegistryLoginHandler := connect.NewUnaryHandler(
+		ClusterServicePutRegistryLoginProcedure,
+		svc.PutRegistryLogin,
+		connect.WithSchema(clusterServiceMethods.ByName("PutRegistryLogin")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceListRegistryLoginsHandler := connect.NewUnaryHandler(
+		ClusterServiceListRegistryLoginsProcedure,
+		svc.ListRegistryLogins,
+		connect.WithSchema(clusterServiceMethods.ByName("ListRegistryLogins")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceDeleteRegistryLoginHandler := connect.NewUnaryHandler(
+		ClusterServiceDeleteRegistryLoginProcedure,
+		svc.DeleteRegistryLogin,
+		connect.WithSchema(clusterServiceMethods.ByName("DeleteRegistryLogin")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceWatchStackHandler := connect.NewServerStreamHandler(
@@ -2004,6 +2246,26 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServicePlanHandler.ServeHTTP(w, r)
 		case ClusterServiceApplyProcedure:
 			clusterServiceApplyHandler.ServeHTTP(w, r)
+		case ClusterServiceFindImagesProcedure:
+			clusterServiceFindImagesHandler.ServeHTTP(w, r)
+		case ClusterServiceBeginPushProcedure:
+			clusterServiceBeginPushHandler.ServeHTTP(w, r)
+		case ClusterServicePushLayerProcedure:
+			clusterServicePushLayerHandler.ServeHTTP(w, r)
+		case ClusterServiceCommitImageProcedure:
+			clusterServiceCommitImageHandler.ServeHTTP(w, r)
+		case ClusterServiceListImagesProcedure:
+			clusterServiceListImagesHandler.ServeHTTP(w, r)
+		case ClusterServicePlanImagePruneProcedure:
+			clusterServicePlanImagePruneHandler.ServeHTTP(w, r)
+		case ClusterServicePruneImagesProcedure:
+			clusterServicePruneImagesHandler.ServeHTTP(w, r)
+		case ClusterServicePutRegistryLoginProcedure:
+			clusterServicePutRegistryLoginHandler.ServeHTTP(w, r)
+		case ClusterServiceListRegistryLoginsProcedure:
+			clusterServiceListRegistryLoginsHandler.ServeHTTP(w, r)
+		case ClusterServiceDeleteRegistryLoginProcedure:
+			clusterServiceDeleteRegistryLoginHandler.ServeHTTP(w, r)
 		case ClusterServiceWatchStackProcedure:
 			clusterServiceWatchStackHandler.ServeHTTP(w, r)
 		case ClusterServiceListStacksProcedure:
@@ -2177,6 +2439,46 @@ func (UnimplementedClusterServiceHandler) Plan(context.Context, *connect.Request
 
 func (UnimplementedClusterServiceHandler) Apply(context.Context, *connect.Request[api.ApplyRequest]) (*connect.Response[api.ApplyResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.Apply is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) FindImages(context.Context, *connect.Request[api.FindImagesRequest]) (*connect.Response[api.FindImagesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.FindImages is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BeginPush(context.Context, *connect.Request[api.BeginPushRequest]) (*connect.Response[api.BeginPushResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.BeginPush is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PushLayer(context.Context, *connect.BidiStream[api.PushLayerRequest, api.PushLayerResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.PushLayer is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) CommitImage(context.Context, *connect.Request[api.CommitImageRequest], *connect.ServerStream[api.CommitImageResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.CommitImage is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ListImages(context.Context, *connect.Request[api.ListImagesRequest]) (*connect.Response[api.ListImagesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.ListImages is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PlanImagePrune(context.Context, *connect.Request[api.PlanImagePruneRequest]) (*connect.Response[api.PlanImagePruneResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.PlanImagePrune is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PruneImages(context.Context, *connect.Request[api.PruneImagesRequest]) (*connect.Response[api.PruneImagesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.PruneImages is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) PutRegistryLogin(context.Context, *connect.Request[api.PutRegistryLoginRequest]) (*connect.Response[api.PutRegistryLoginResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.PutRegistryLogin is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ListRegistryLogins(context.Context, *connect.Request[api.ListRegistryLoginsRequest]) (*connect.Response[api.ListRegistryLoginsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.ListRegistryLogins is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) DeleteRegistryLogin(context.Context, *connect.Request[api.DeleteRegistryLoginRequest]) (*connect.Response[api.DeleteRegistryLoginResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.DeleteRegistryLogin is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) WatchStack(context.Context, *connect.Request[api.WatchStackRequest], *connect.ServerStream[api.StackStatus]) error {

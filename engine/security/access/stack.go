@@ -79,6 +79,8 @@ func MayPropose(v state.View, id ca.Identity, c *api.Command) error {
 		return MayRotate(v, id, k.PutSecretRotation.GetRotation())
 	case *api.Command_ChangeVolumes:
 		return mayChangeVolumes(v, id, k.ChangeVolumes)
+	case *api.Command_PutImage:
+		stack = k.PutImage.GetStack()
 	case *api.Command_SetStack:
 		stack = k.SetStack.Name
 	case *api.Command_PutSecret:
