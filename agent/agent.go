@@ -16,6 +16,7 @@ import (
 	"orch/agent/dataplane"
 	"orch/agent/dataplane/endpoints"
 	"orch/agent/docker"
+	"orch/agent/engines"
 	"orch/agent/health"
 	"orch/agent/process"
 	"orch/agent/session"
@@ -52,6 +53,7 @@ type Config struct {
 // Agent runs a node's tasks.
 type Agent struct {
 	cfg       Config
+	engines   *engines.Set
 	worker    *worker.Worker
 	docker    *docker.Runtime
 	process   *process.Runtime
@@ -71,7 +73,7 @@ type Agent struct {
 
 // New returns an agent, which Run starts.
 func New(cfg Config) (*Agent, error) {
-	a := &Agent{cfg: cfg}
+	a := &Agent{cfg: cfg, engines: engines.New(cfg.TLS, cfg.Engines)}
 	a.plane = dataplane.New(dataplane.Config{
 		NodeID: cfg.NodeID, Name: cfg.Name, Cluster: cfg.Cluster, Dir: cfg.Dir, Address: cfg.Address, Peers: cfg.Peers,
 		RemoteDocker: !docker.Local(), Changed: a.stale.Set, Logger: cfg.Logger,

@@ -180,7 +180,10 @@ var may = map[string][]string{
 	"agent/detached":            {},
 	"agent/docker": {
 		"engine/api", "agent/task", "agent/taskfiles", "agent/locks", "agent/proctree", "agent/taskcopy",
+		"agent/engines", "agent/image",
 	},
+	"agent/engines":   {"engine/api", "engine/api/apiconnect"},
+	"agent/image":     {"engine/api", "engine/api/layerchunk", "agent/engines", "agent/locks", "internal/imagearchive"},
 	"agent/health":    {"engine/api"},
 	"agent/locks":     {},
 	"agent/logfile":   {"agent/task"},
