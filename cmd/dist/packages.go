@@ -60,7 +60,8 @@ func (r release) writePackage(w io.Writer, p nfpm.Packager, paths *strings.Repla
 	}
 	for _, folder := range folders {
 		info.Contents = append(info.Contents, &nfpmfiles.Content{
-			Type: nfpmfiles.TypeDir, Destination: folder, FileInfo: &nfpmfiles.ContentFileInfo{Mode: 0o755, MTime: r.time},
+			Type: nfpmfiles.TypeDir, Destination: folder,
+			FileInfo: &nfpmfiles.ContentFileInfo{Mode: 0o755, MTime: r.time},
 		})
 	}
 	return p.Package(info, w)

@@ -81,7 +81,8 @@ func (w *world) inClone(t *testing.T, script string) string {
 func (w *world) runTick(t *testing.T, h *testhosts.Host) string {
 	t.Helper()
 	require.Equal(t, w.version, sh(t, h, "orch version"))
-	prepare := exec.CommandContext(t.Context(), "go", "run", "orch/cmd/demo", "-prepare", "-build", "-runtime", "docker")
+	prepare := exec.CommandContext(t.Context(), "go", "run", "orch/cmd/demo",
+		"-prepare", "-build", "-runtime", "docker")
 	prepare.Env = append(os.Environ(), "DOCKER_HOST=unix://"+h.Docker)
 	images := strings.Join(strings.Fields(output(t, prepare)), " ")
 	require.Contains(t, sh(t, h, "orch new --example tick tick; orch run -d tick/tick.star 2>&1 "+images), "Converged")

@@ -59,7 +59,8 @@ func TestInstallationBinary(t *testing.T) {
 			}
 			link := filepath.Join(t.TempDir(), "orch")
 			require.NoError(t, os.Symlink(filepath.Join(dir, self), link))
-			b, err := Installation{link, c.os, "amd64", version.Build{Release: "1.2.3", Commit: c.commit}}.Binary(c.arch)
+			in := Installation{link, c.os, "amd64", version.Build{Release: "1.2.3", Commit: c.commit}}
+			b, err := in.Binary(c.arch)
 			if c.refusal == "" {
 				require.NoError(t, err)
 				require.Equal(t, filepath.Join(dir, c.found), b.Path)

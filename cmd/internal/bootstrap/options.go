@@ -26,7 +26,8 @@ type Options struct {
 	SudoPassword func() (string, error)
 	// Binaries has orch's binaries, by Go's names of architectures.
 	Binaries map[string]*Binary
-	// Unavailable has the errors of Installation.Binary for the other architectures. They matter only if a host has one.
+	// Unavailable has the errors of Installation.Binary for the other architectures. One matters only if
+	// a host needs that binary.
 	Unavailable map[string]error
 
 	Cluster       string // its name; empty: "orch"
