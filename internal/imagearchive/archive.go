@@ -21,6 +21,8 @@ const (
 	maxEntries = 100_000
 	// linkDepth is how many links may lead to a file. `docker save` links a repeated layer to its first copy.
 	linkDepth = 8
+	// tarBlock is the size of a header in a tar file.
+	tarBlock = 512
 )
 
 // Archive is an open archive. Its layers may be read concurrently.
@@ -48,7 +50,7 @@ type Image struct {
 func Read(r io.Reader, dir string) (*Archive, error) {
 	plain, err := decompress(r)
 	if err != nil {
-		return nil, err
+		return nil, explain(err)
 	}
 	defer plain.Close()
 	file, err := os.CreateTemp(dir, "image-*.tar")
@@ -71,13 +73,31 @@ func (a *Archive) Close() error { return a.file.Close() }
 func (a *Archive) read(r io.Reader) error {
 	size, err := io.Copy(a.file, r)
 	if err != nil {
-		return err
+		return explain(err)
 	}
-	if err := a.index(io.NewSectionReader(a.file, 0, size)); err != nil {
-		return fmt.Errorf("not an image archive: %w", err)
+	if size == 0 {
+		return errors.New("not an image archive: it is empty")
+	}
+	err = a.index(io.NewSectionReader(a.file, 0, size))
+	switch {
+	case errors.Is(err, tar.ErrHeader) && len(a.entries) == 0, err != nil && size < tarBlock:
+		head := make([]byte, min(size, 40))
+		_, _ = a.file.ReadAt(head, 0) // only for the message
+		return fmt.Errorf("not an image archive: expected a tar file, plain or compressed with gzip or zstd, "+
+			"but it starts with %q", head)
+	case err != nil:
+		return explain(err)
 	}
 	a.Images, err = a.images()
 	return err
+}
+
+// explain words an error that occurred while reading an archive.
+func explain(err error) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("the image archive is truncated")
+	}
+	return fmt.Errorf("cannot read the image archive: %w", err)
 }
 
 func (a *Archive) index(content *io.SectionReader) error {
@@ -119,7 +139,21 @@ func (i *Image) LayerSize(n int) int64 { return i.layers[n].Size() }
 // OpenLayer returns the uncompressed content of the layer with DiffIDs[n]. It doesn't check the hash. If the layer
 // isn't compressed in the archive, the result is also an io.Seeker.
 func (i *Image) OpenLayer(n int) (io.ReadCloser, error) {
-	content := io.NewSectionReader(i.layers[n], 0, i.layers[n].Size())
+	content, _, err := i.OpenLayerCounted(n)
+	return content, err
+}
+
+// OpenLayerCounted is like OpenLayer. Between reads, position returns how much of LayerSize has been consumed.
+func (i *Image) OpenLayerCounted(n int) (content io.ReadCloser, position func() int64, err error) {
+	stored := io.NewSectionReader(i.layers[n], 0, i.layers[n].Size())
+	content, err = openLayer(stored)
+	return content, func() int64 {
+		offset, _ := stored.Seek(0, io.SeekCurrent) // it can't fail
+		return offset
+	}, err
+}
+
+func openLayer(content *io.SectionReader) (io.ReadCloser, error) {
 	head := make([]byte, len(zstdMagic))
 	if _, err := content.ReadAt(head, 0); err != nil && err != io.EOF {
 		return nil, err

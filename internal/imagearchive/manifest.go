@@ -7,12 +7,16 @@ import (
 	"io"
 	"path"
 	"slices"
+	"strings"
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
 // dockerManifest is the list of images in an archive of `docker save`.
 const dockerManifest = "manifest.json"
+
+// dockerConfigType is Docker's media type for the configuration of an image.
+const dockerConfigType = "application/vnd.docker.container.image.v1+json"
 
 // listed is an image as dockerManifest lists it, by the paths of its files.
 type listed struct {
@@ -21,18 +25,24 @@ type listed struct {
 	Layers   []string
 }
 
-// images returns the archive's images. The OCI index comes first, as Docker's manifest lists only one platform.
-func (a *Archive) images() ([]*Image, error) {
+// list returns the images of both lists. Docker's manifest has only one platform of an image, and the index of
+// Docker 25 can lack images without a tag.
+func (a *Archive) list() ([]listed, error) {
 	var list []listed
-	var err error
-	switch {
-	case a.open(v1.ImageIndexFile) != nil:
-		list, err = a.listOCI(v1.ImageIndexFile, map[string]bool{})
-	case a.open(dockerManifest) != nil:
-		err = a.decode(dockerManifest, &list)
-	default:
-		err = errors.New("not an image archive: it has neither manifest.json nor index.json")
+	if a.open(dockerManifest) != nil {
+		if err := a.decode(dockerManifest, &list); err != nil {
+			return nil, err
+		}
+	} else if a.open(v1.ImageIndexFile) == nil {
+		return nil, errors.New("not an image archive: it has neither manifest.json nor index.json")
 	}
+	indexed, err := a.listOCI(v1.ImageIndexFile, map[string]bool{})
+	return append(list, indexed...), err
+}
+
+// images returns the archive's images, each once.
+func (a *Archive) images() ([]*Image, error) {
+	list, err := a.list()
 	if err != nil {
 		return nil, err
 	}
@@ -70,6 +80,9 @@ func (a *Archive) listOCI(name string, seen map[string]bool) ([]listed, error) {
 		return nil, err
 	}
 	if node.Config != nil {
+		if !isImage(*node.Config, node.Layers) {
+			return nil, nil
+		}
 		l := listed{Config: blobPath(*node.Config)}
 		for _, layer := range node.Layers {
 			l.Layers = append(l.Layers, blobPath(layer))
@@ -92,8 +105,14 @@ func (a *Archive) listOCI(name string, seen map[string]bool) ([]listed, error) {
 
 // isAttestation follows docs/attestations/attestation-storage.md of moby/buildkit.
 func isAttestation(m v1.Descriptor) bool {
-	return m.Annotations["vnd.docker.reference.type"] != "" || m.ArtifactType != "" && m.Platform == nil ||
-		m.Platform != nil && m.Platform.OS == "unknown"
+	return m.Annotations["vnd.docker.reference.type"] != "" || m.Platform != nil && m.Platform.OS == "unknown"
+}
+
+// isImage tells the manifest of an image from that of another artifact, such as a signature. The artifact type in the
+// index can't: some tools set it for images, too.
+func isImage(config v1.Descriptor, layers []v1.Descriptor) bool {
+	return (config.MediaType == v1.MediaTypeImageConfig || config.MediaType == dockerConfigType) &&
+		!slices.ContainsFunc(layers, func(l v1.Descriptor) bool { return !strings.Contains(l.MediaType, ".tar") })
 }
 
 func blobPath(d v1.Descriptor) string {
