@@ -40,6 +40,7 @@ func stackStart() *cobra.Command {
 				return err
 			}
 			progress := render.NewProgress(cmd.OutOrStdout(), "text")
+			progress.Place = cli.Place(cmd)
 			return render.WatchStack(cmd.Context(), client, args[0], 0, timeout, progress)
 		}),
 	}
@@ -184,6 +185,7 @@ func timeoutFlag(cmd *cobra.Command, timeout *time.Duration) {
 // follow prints the progress of a new release until it has converged. It returns at once if the stack is stopped.
 func follow(cmd *cobra.Command, client clients.Cluster, r *api.ApplyResponse, timeout time.Duration) error {
 	progress := render.NewProgress(cmd.OutOrStdout(), "text")
+	progress.Place = cli.Place(cmd)
 	progress.Release(r)
 	if r.Stopped {
 		fmt.Fprintf(cmd.OutOrStdout(), "Stack %s is stopped: `orch stack start %s` starts it.\n", r.Stack, r.Stack)

@@ -2,8 +2,8 @@ package phrase
 
 import "orch/engine/api"
 
-// Outcome returns the outcome of a rollout or a release as the rest of a sentence about it, as in "release 2 " +
-// "was rolled back". It is for errors and output, not for rows.
+// Outcome returns the outcome of a rollout or a release as the rest of a sentence about it, such as "was rolled
+// back". It is for errors and output, not for rows.
 func Outcome(outcome string) string {
 	switch outcome {
 	case "":
@@ -18,6 +18,7 @@ func Outcome(outcome string) string {
 		return "needs an operator"
 	case api.OutcomeRolledBack:
 		return "was rolled back"
+	default:
+		return "was " + outcome
 	}
-	return "was " + outcome
 }
