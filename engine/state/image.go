@@ -49,6 +49,18 @@ func (v View) NamedImages(stack string) map[string]bool {
 	return named
 }
 
+// checkImages refuses a service of a release that names an image without a row. Drafts check that too, but the row may
+// have been removed since.
+func (w *writer) checkImages(stack string, s *api.ServiceSpec) error {
+	for _, image := range spec.StoredImages(s.Task) {
+		if w.Image(stack, image.Id) == nil {
+			return refuse(Stale, "stack %q no longer has image %s of service %q: `orch run` pushes it again",
+				stack, image.Id, s.Name)
+		}
+	}
+	return nil
+}
+
 func (w *writer) putImage(image *api.Image) error {
 	if image.GetStack() == "" || image.Id == "" {
 		return refuse(Invalid, "an image needs a stack and an id")

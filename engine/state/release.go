@@ -33,6 +33,9 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 		if p.Versions[s.Name] == "" {
 			return refuse(Invalid, "service %q comes without a version", s.Name)
 		}
+		if err := w.checkImages(r.Stack, s); err != nil {
+			return err
+		}
 	}
 	if st.GetRemoved() {
 		w.discardVolumes(r.Stack)

@@ -180,7 +180,7 @@ func (s *service) quietTasks() func(*api.Slot, []*api.Task) *api.Task {
 		ok, known := suits[t.NodeId]
 		if !known {
 			n := s.view.Node(t.NodeId)
-			ok = n != nil && n.Status != api.NodeDown && !s.drained(n) && spec.Fits(s.svc.Spec, n)
+			ok = n != nil && n.Status != api.NodeDown && !s.drained(n) && spec.CanRun(s.svc.Spec, n)
 			suits[t.NodeId] = ok
 		}
 		if !ok || hasVolumes && (s.view.MovedRow(slot.Id).Busy() || s.view.Mismatch(t) != "") {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -89,7 +90,7 @@ func (s *service) wantedKeys() []string {
 // eligible reports whether a global service wants a task on n. A paused or down node keeps the one
 // that it has.
 func (s *service) eligible(n *api.Node) bool {
-	if s.drained(n) || s.whyNot(n) != nil {
+	if s.drained(n) || s.whyNot(n) != nil || spec.MissingPlatform(s.svc.Spec.Task, n) != "" {
 		return false
 	}
 	slot := s.slot[state.SlotID(s.svc.Id, s.keyOn(n))]

@@ -27,6 +27,6 @@ func (s *step) fitsElsewhere(t *api.Task) bool {
 	_, faults := s.view.FailuresByNode(s.svc.Id, t.Version)
 	return slices.ContainsFunc(s.view.Nodes(), func(n *api.Node) bool {
 		return faults[n.Id] == 0 && n.Status == api.NodeUp && n.Availability == api.NodeActive &&
-			spec.Fits(s.svc.Spec, n) && (home == nil || home.Group.Suits(n))
+			spec.CanRun(s.svc.Spec, n) && (home == nil || home.Group.Suits(n))
 	})
 }

@@ -36,6 +36,9 @@ func fixedFilters(r Request) []filter {
 		fs[0] = isUp
 	}
 	fs = append(fs, runtimeFilter(r.Spec.GetRuntime()), agentFilter(r))
+	if len(spec.StoredImages(r.Spec)) > 0 {
+		fs = append(fs, platformFilter(r.Spec))
+	}
 	if spec.HasNetworkCheck(r.Spec) {
 		fs = append(fs, isolationFilter)
 	}
@@ -143,6 +146,16 @@ func agentFilter(r Request) filter {
 			return nil
 		}
 		return phrase.HasOlderOrch(need.Feature)
+	}
+}
+
+// platformFilter rejects nodes for whose platform a task has no stored image.
+func platformFilter(t *api.TaskSpec) filter {
+	return func(c *candidate) *api.Phrase {
+		if platform := spec.MissingPlatform(t, c.Node); platform != "" {
+			return phrase.HasOtherPlatform(platform)
+		}
+		return nil
 	}
 }
 

@@ -48,12 +48,15 @@ func (p *placer) one(r Request) (out Decision) {
 	return out
 }
 
-// constraints returns a filter for the constraints of the other services.
+// constraints returns a filter for the constraints and platforms of the other services.
 func (g *Together) constraints(r Request) filter {
 	return func(c *candidate) *api.Phrase {
 		for _, svc := range g.Services {
 			if text := spec.Fails(svc, c.Node); text != "" && svc.Name != r.Service.Name {
 				return phrase.FailsForGroup(text, svc.Name)
+			}
+			if why := platformFilter(svc.Task)(c); why != nil && svc.Name != r.Service.Name {
+				return why
 			}
 		}
 		return nil
@@ -82,6 +85,9 @@ func (p *placer) roomFor(g *Together) filter {
 		for _, svc := range g.Beside {
 			if text := spec.Fails(svc, c.Node); text != "" {
 				return phrase.FailsForGroup(text, svc.Name)
+			}
+			if why := platformFilter(svc.Task)(c); why != nil {
+				return why
 			}
 		}
 		p.measure(c)

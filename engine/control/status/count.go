@@ -69,7 +69,7 @@ func (s *summary) near() (hosts map[string]bool, waits string) {
 func (s *summary) fitting(hosts map[string]bool) int32 {
 	n := int32(0)
 	for _, node := range s.view.Nodes() {
-		if node.Availability == api.NodeActive && spec.Fits(s.svc.Spec, node) && (hosts == nil || hosts[node.Id]) {
+		if node.Availability == api.NodeActive && spec.CanRun(s.svc.Spec, node) && (hosts == nil || hosts[node.Id]) {
 			n++
 		}
 	}

@@ -62,7 +62,7 @@ func acts(r *api.Release, service string, ro *api.Rollout) bool {
 func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	s := summarize(v, svc, now)
 	if !s.unpublished {
-		s.Warning = cmp.Or(s.raised(), s.outdated, s.mixed(), s.unkept(), s.failedOnSchedule())
+		s.Warning = cmp.Or(s.raised(), s.outdated, s.mixed(), s.unbuilt(), s.unkept(), s.failedOnSchedule())
 	}
 	return s.ServiceStatus
 }

@@ -44,6 +44,27 @@ func (s *summary) unkept() string {
 	return ""
 }
 
+// unbuilt returns a warning if a global service skips a node only because it has no image for its platform, or "". A
+// build that declares its platforms skips the others on purpose.
+func (s *summary) unbuilt() string {
+	task := s.svc.Spec.GetTask()
+	if s.svc.Spec.Mode != api.ModeGlobal || len(spec.StoredImages(task)) == 0 {
+		return ""
+	}
+	for _, build := range spec.Builds(&api.StackSpec{Services: []*api.ServiceSpec{s.svc.Spec}}) {
+		if len(build.Spec.Platforms) > 0 {
+			return ""
+		}
+	}
+	for _, n := range s.view.Nodes() {
+		if platform := spec.MissingPlatform(task, n); platform != "" && n.Availability == api.NodeActive &&
+			spec.RuntimeError(n, api.RuntimeDocker) == "" && spec.Fits(s.svc.Spec, n) {
+			return fmt.Sprintf("it skips node %s, as no image was built for %s: `orch run` builds one", n.Name, platform)
+		}
+	}
+	return ""
+}
+
 // mixed returns a warning if the name of the service's image refers to different images on
 // different nodes, which happens to images that are in no registry.
 func (s *summary) mixed() string {

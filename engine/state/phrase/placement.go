@@ -35,6 +35,8 @@ var (
 		"can't connect to containers for HTTP or TCP health checks (%s; use health.cmd())")
 	HasNoDataPlane = with1[string]("has_no_data_plane",
 		"isn't reached by networks across hosts (%s)", "aren't reached by networks across hosts (%s)")
+	HasOtherPlatform = with1[string]("has_other_platform",
+		"is %s, for which no image was built", "are %s, for which no image was built")
 	HasNoNetwork    = with1[string]("has_no_network", "has no network %q", "have no network %q")
 	HasNoVolume     = with1[string]("has_no_volume", "has no volume %q", "have no volume %q")
 	FailsConstraint = with1[string]("fails_constraint", "fails %q", "fail %q")

@@ -1,0 +1,53 @@
+package spec
+
+import (
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+)
+
+// NodePlatform returns the platform of a node's containers, such as linux/arm64, or "" if it hasn't reported one yet.
+func NodePlatform(n *api.Node) string {
+	facts := n.GetFacts()
+	for _, r := range facts.GetRuntimes() {
+		if r.Name == api.RuntimeDocker && r.Platform != "" {
+			return r.Platform
+		}
+	}
+	if facts.GetOs() == "" || facts.GetArch() == "" {
+		return ""
+	}
+	return facts.Os + "/" + facts.Arch
+}
+
+// MissingPlatform returns the platform of a node if a task or one of its sidecars has stored images, but none for that
+// platform. Otherwise it returns "".
+func MissingPlatform(t *api.TaskSpec, n *api.Node) string {
+	if len(t.GetImages()) > 0 {
+		platform := NodePlatform(n)
+		if !slices.ContainsFunc(t.Images, func(i *api.PlatformImage) bool { return i.Platform == platform }) {
+			return platform
+		}
+	}
+	for _, side := range t.GetSidecars() {
+		if platform := MissingPlatform(side.GetTask(), n); platform != "" {
+			return platform
+		}
+	}
+	return ""
+}
+
+// CanRun reports whether a node satisfies the constraints of a service, which has an image for its platform.
+func CanRun(s *api.ServiceSpec, n *api.Node) bool {
+	return Fits(s, n) && MissingPlatform(s.GetTask(), n) == ""
+}
+
+// ShortImage returns a task's image for tables: without a registry's digest, but with the short id of a build, which
+// has no tag that tells its images apart.
+func ShortImage(image string) string {
+	if strings.HasPrefix(image, "build:") && !strings.Contains(image, "@sha256:") {
+		return image
+	}
+	return Tag(image)
+}
