@@ -2,16 +2,19 @@ package clusterapi
 
 import (
 	"context"
-	"errors"
 
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
 )
 
-// FindImages implements apiconnect.ClusterServiceHandler.
+// FindImages says which platforms a stack's builds need, and which images the stack has for their sources.
 func (s *Server) FindImages(
-	context.Context, *connect.Request[api.FindImagesRequest],
+	ctx context.Context, r *connect.Request[api.FindImagesRequest],
 ) (*connect.Response[api.FindImagesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("this engine doesn't store images"))
+	builds, err := s.drafts().FindImages(ctx, r.Msg)
+	if err != nil {
+		return nil, s.draftError(err)
+	}
+	return connect.NewResponse(&api.FindImagesResponse{Builds: builds}), nil
 }

@@ -20,9 +20,7 @@ func (s *Server) Plan(
 	ctx context.Context, r *connect.Request[api.PlanRequest],
 ) (*connect.Response[api.PlanResponse], error) {
 	drafts := s.drafts()
-	d, err := drafts.FromPlaybook(ctx, &api.ApplyRequest{
-		Bundle: r.Msg.Bundle, ParamsJson: r.Msg.ParamsJson, Secrets: r.Msg.Secrets,
-	})
+	d, err := drafts.ForPlan(ctx, r.Msg)
 	if err != nil {
 		return nil, s.draftError(err)
 	}

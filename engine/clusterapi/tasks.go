@@ -42,7 +42,7 @@ func (s *Server) ListTasks(
 		n := nodeOf(t.NodeId)
 		t = status.Known(t, n)
 		if t = notes.worded(t, runtimeNote(v, t, n)); r.Msg.Summaries {
-			out.Summaries = append(out.Summaries, api.Summarize(t, n.GetName(), spec.Tag(image)))
+			out.Summaries = append(out.Summaries, api.Summarize(t, n.GetName(), spec.ShortImage(image)))
 		} else if out.Tasks = append(out.Tasks, t); image != "" {
 			out.Images[t.Id] = image
 		}

@@ -14,6 +14,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -90,6 +91,9 @@ func Ahead(
 		}
 		return ctx.Err()
 	}
+	if err := w.PushImages(p.Release.Spec); err != nil {
+		return nil, nil, err
+	}
 	r, err := w.Propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: p}})
 	if err != nil {
 		return nil, nil, err
@@ -126,6 +130,22 @@ func Ahead(
 	}
 	slices.SortFunc(tasks, func(a, b *api.PlannedTask) int { return state.CompareSlots(a.Slot, b.Slot) })
 	return rollouts, tasks, nil
+}
+
+// PushImages gives a stack a row for each stored image that it names and lacks, as if that had been built and pushed.
+func (w *World) PushImages(s *api.StackSpec) error {
+	for _, svc := range s.GetServices() {
+		for _, image := range spec.StoredImages(svc.Task) {
+			if w.State.View().Image(s.Name, image.Id) != nil {
+				continue
+			}
+			row := &api.Image{Stack: s.Name, Id: image.Id, Platform: image.Platform}
+			if _, err := w.Propose(&api.Command{Kind: &api.Command_PutImage{PutImage: row}}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // note records where the newest task of a slot is placed.

@@ -432,7 +432,9 @@ func Older(s *api.StackSpec) *api.StackSpec {
 	s = proto.CloneOf(s)
 	for _, svc := range s.Services {
 		was := spec.Version(svc.Task)
-		if svc.Task.Image != "" {
+		if svc.Task.Build != nil {
+			svc.Task.Image = spec.BuildName(svc.Task.Build) + "@older"
+		} else if svc.Task.Image != "" {
 			svc.Task.Image = untagged(svc.Task.Image) + ":older"
 		}
 		if spec.Version(svc.Task) == was {

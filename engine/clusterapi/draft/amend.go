@@ -97,13 +97,20 @@ func (b *Builder) Restart(ctx context.Context, id string) (*Draft, error) {
 		svc.Task.Generation++
 		d.pins = func(name string) bool { return name == svc.Name }
 		if svc.Task.Pull == api.PullAlways {
-			svc.Task.Image = spec.Tag(svc.Task.Image)
-			for _, side := range svc.Task.Sidecars {
-				side.Task.Image = spec.Tag(side.Task.Image)
-			}
+			unpin(svc.Task)
 		}
 		return phrase.Restart(svc.Name), nil
 	})
+}
+
+// unpin removes the digests from the images that a task and its sidecars pull from registries.
+func unpin(t *api.TaskSpec) {
+	if t.Build == nil {
+		t.Image = spec.Tag(t.Image)
+	}
+	for _, side := range t.Sidecars {
+		unpin(side.Task)
+	}
 }
 
 // Update returns a draft that changes fields of a service's specification.
@@ -116,12 +123,16 @@ func (b *Builder) Update(ctx context.Context, id string, fields []*api.FieldChan
 	}
 	return b.amend(ctx, id, func(d *Draft, svc *api.ServiceSpec) (*api.Phrase, error) {
 		name, image := svc.Name, svc.Task.GetImage()
+		before := proto.CloneOf(svc)
 		d.newContent = true
 		if err := spec.Edit(svc, fields); err != nil {
 			return nil, err
 		}
 		if svc.Name != name {
 			return nil, errors.New("a service can't be renamed: declare it under another name, and remove this one")
+		}
+		if err := editBuilds(before, svc); err != nil {
+			return nil, err
 		}
 		if svc.Task.GetImage() != image {
 			d.pins = func(service string) bool { return service == name }

@@ -18,6 +18,11 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	if err := plausibleSize(v, stack); err != nil {
 		return nil, err
 	}
+	if d.bundle != nil {
+		if err := d.fillBuilds(v); err != nil {
+			return nil, err
+		}
+	}
 	if err := elsewhere(v, stack); err != nil {
 		return nil, err
 	}

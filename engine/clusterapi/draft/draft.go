@@ -69,6 +69,10 @@ type Draft struct {
 	bundle  *api.Bundle
 	secrets []*api.SecretValue
 	given   []*api.GivenSecret // with the playbook
+	built   []*api.BuiltImages // likewise
+	builds  []*api.PlannedBuild
+	// onlyPlan: it is never committed, so its builds may lack images.
+	onlyPlan bool
 	// unreachable has a message for each service that no node could connect to. They are among the warnings, too.
 	unreachable []string
 	// pins reports whether to resolve the tag of a service's image to a digest; nil: none.

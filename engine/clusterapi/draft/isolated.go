@@ -19,12 +19,16 @@ const factsTimeout = 3 * time.Second
 // awaitFacts waits until a node has reported its runtimes, if the stack needs connections to containers. On a single
 // machine, `orch run` starts the cluster, and its request arrives before the agent has connected.
 func (b *Builder) awaitFacts(ctx context.Context, stack *api.StackSpec) {
-	if !slices.ContainsFunc(stack.Services, func(svc *api.ServiceSpec) bool {
+	if slices.ContainsFunc(stack.Services, func(svc *api.ServiceSpec) bool {
 		needs, _ := connectionsTo(svc)
 		return len(needs) > 0
 	}) {
-		return
+		b.awaitFirstReport(ctx)
 	}
+}
+
+// awaitFirstReport waits up to factsTimeout until a node has reported its runtimes.
+func (b *Builder) awaitFirstReport(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
 	w := b.Watch()
@@ -33,7 +37,7 @@ func (b *Builder) awaitFacts(ctx context.Context, stack *api.StackSpec) {
 	for !slices.ContainsFunc(b.View().Nodes(), reported) {
 		select {
 		case <-ctx.Done():
-			return // the scheduler explains it instead
+			return // the caller or the scheduler explains it
 		case <-w.Wake():
 			w.Take()
 		}

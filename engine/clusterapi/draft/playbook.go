@@ -12,6 +12,17 @@ import (
 
 // FromPlaybook evaluates the bundle of req, and returns its draft. Check says whether that may be committed.
 func (b *Builder) FromPlaybook(ctx context.Context, req *api.ApplyRequest) (*Draft, error) {
+	return b.fromPlaybook(ctx, req, false)
+}
+
+// ForPlan is like FromPlaybook for a draft that is only planned. Its builds don't need images yet.
+func (b *Builder) ForPlan(ctx context.Context, req *api.PlanRequest) (*Draft, error) {
+	return b.fromPlaybook(ctx, &api.ApplyRequest{
+		Bundle: req.Bundle, ParamsJson: req.ParamsJson, Secrets: req.Secrets, Builds: req.Builds,
+	}, true)
+}
+
+func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyPlan bool) (*Draft, error) {
 	bundle, params := req.Bundle, req.ParamsJson
 	if bundle == nil {
 		return nil, refusal(Invalid, errors.New("there is no bundle"))
@@ -40,6 +51,7 @@ func (b *Builder) FromPlaybook(ctx context.Context, req *api.ApplyRequest) (*Dra
 	}
 	d := &Draft{bundle: bundle, Warnings: warnings, plannedHash: req.SpecHash, newContent: true,
 		pins: func(string) bool { return true }, planned: req.Images, given: append(decrypted, req.Secrets...),
+		built: req.Builds, onlyPlan: onlyPlan,
 		Release: &api.Release{Stack: stack.Name, BundleHash: bundle.Hash, ParamsJson: params, Spec: stack},
 	}
 	d.Release.CausePhrase = phrase.Run

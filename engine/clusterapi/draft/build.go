@@ -1,0 +1,174 @@
+package draft
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// unbuilt is the id that a plan gives an image which doesn't exist yet. No row has it, so no release can name it.
+const unbuilt = "unbuilt"
+
+// fillBuilds gives each task of a playbook's draft the images that the request's table has for its build.
+func (d *Draft) fillBuilds(v state.View) error {
+	for _, build := range spec.Builds(d.Release.Spec) {
+		images, err := d.imagesOf(v, build)
+		if err != nil {
+			return err
+		}
+		slices.SortFunc(images, func(a, b *api.PlatformImage) int { return strings.Compare(a.Platform, b.Platform) })
+		planned, err := d.checkImages(v, build, images)
+		if err != nil {
+			return err
+		}
+		d.builds = append(d.builds, planned)
+		for _, svc := range build.Services {
+			svc.Task.Images, svc.Task.Image = images, builtName(build.Spec, images)
+		}
+	}
+	return nil
+}
+
+// imagesOf returns the images that the request names for a build, in a new slice.
+func (d *Draft) imagesOf(v state.View, build *spec.Build) ([]*api.PlatformImage, error) {
+	name, first := spec.BuildName(build.Spec), build.Services[0]
+	i := slices.IndexFunc(d.built, func(b *api.BuiltImages) bool { return b.Key == build.Key })
+	switch {
+	case i < 0 && d.onlyPlan:
+		return d.assumeImages(v, build)
+	case i < 0:
+		return nil, refusal(Invalid, spec.Problem{Origin: first.Origin, Text: fmt.Sprintf(
+			"service %q runs %s, but the request has no image for it. Engines don't build: deploy the playbook with "+
+				"a current `orch run`, and pass the parameters that the build depends on with --set", first.Name, name)})
+	case len(d.built[i].Unbuilt) > 0 && !d.onlyPlan:
+		return nil, invalid("%s isn't built yet for %s: `orch run` builds and deploys it",
+			name, strings.Join(d.built[i].Unbuilt, ", "))
+	}
+	return slices.Concat(d.built[i].Images, unbuiltImages(d.built[i].Unbuilt)), nil
+}
+
+// assumeImages returns the images of a build for a plan whose caller doesn't have the source, such as the web UI: those
+// that the stack runs for the same build, or else unbuilt ones.
+func (d *Draft) assumeImages(v state.View, build *spec.Build) ([]*api.PlatformImage, error) {
+	if images := runningImages(v, d.Release.Stack)[build.Key]; images != nil {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("This plan assumes that the source of %s is unchanged; "+
+			"`orch plan` checks it.", spec.BuildName(build.Spec)))
+		return slices.Clone(images), nil
+	}
+	platforms, err := platformsOf(build, v.Nodes())
+	return unbuiltImages(platforms), err
+}
+
+func unbuiltImages(platforms []string) (all []*api.PlatformImage) {
+	for _, platform := range platforms {
+		all = append(all, &api.PlatformImage{Platform: platform, Id: unbuilt})
+	}
+	return all
+}
+
+// checkImages checks the images of a build, sorted by platform, against the stack's rows, and describes them.
+func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.PlatformImage) (*api.PlannedBuild, error) {
+	out := &api.PlannedBuild{Key: build.Key, Name: spec.BuildName(build.Spec)}
+	for _, svc := range build.Services {
+		out.Services = append(out.Services, svc.Name)
+	}
+	if len(images) == 0 {
+		return nil, invalid("the request has no image for %s: `orch run` builds one", out.Name)
+	}
+	declared := build.Spec.Platforms
+	for i, image := range images {
+		switch row := v.Image(d.Release.Stack, image.Id); {
+		case i > 0 && images[i-1].Platform == image.Platform:
+			return nil, invalid("the request has two images of %s for %s", out.Name, image.Platform)
+		case len(declared) > 0 && !slices.Contains(declared, image.Platform):
+			return nil, invalid("the request has an image of %s for %q, which isn't among its platforms (%s)",
+				out.Name, image.Platform, strings.Join(declared, ", "))
+		case image.Id == unbuilt && d.onlyPlan:
+			out.Unbuilt = append(out.Unbuilt, image.Platform)
+		case row == nil:
+			return nil, refusal(Blocked, fmt.Errorf("stack %q has no image %s for %s: `orch run` builds and pushes it",
+				d.Release.Stack, image.Id, out.Name))
+		case row.Platform != image.Platform:
+			return nil, invalid("image %s of %s is for %s, not for %q", image.Id, out.Name, row.Platform, image.Platform)
+		default:
+			row = proto.CloneOf(row)
+			row.Config = nil
+			out.Images = append(out.Images, row)
+		}
+	}
+	return out, nil
+}
+
+// builtName returns the name that people see for the images of a build, such as "build:.@1a2b3c4d5e6f".
+func builtName(build *api.BuildSpec, images []*api.PlatformImage) string {
+	shown := images[max(0, slices.IndexFunc(images, func(i *api.PlatformImage) bool { return i.Id == unbuilt }))]
+	id := strings.TrimPrefix(shown.Id, "sha256:")
+	return spec.BuildName(build) + "@" + id[:min(len(id), 12)]
+}
+
+// runningImages returns the images that a stack runs or is being updated to, by the key of their build.
+func runningImages(v state.View, stack string) map[string][]*api.PlatformImage {
+	all := map[string][]*api.PlatformImage{}
+	if st := v.Stack(stack); st != nil {
+		for _, build := range spec.Builds(Effective(v, st)) {
+			all[build.Key] = build.Services[0].Task.Images
+		}
+	}
+	return all
+}
+
+// editBuilds completes an operator's edit of a service: a task or sidecar whose image was set no longer has a build.
+// Any other change to a build needs its source, and so is refused.
+func editBuilds(before, after *api.ServiceSpec) error {
+	programs := func(s *api.ServiceSpec) []*api.ServiceSpec {
+		return spec.Programs(&api.StackSpec{Services: []*api.ServiceSpec{s}}).Services
+	}
+	was := map[string]*api.TaskSpec{}
+	for _, p := range programs(before) {
+		was[p.Name] = p.Task
+	}
+	for _, p := range programs(after) {
+		old, t := cmp.Or(was[p.Name], &api.TaskSpec{}), p.Task
+		isSet := old.Build != nil && t.GetImage() != old.Image
+		switch {
+		case t == nil: // validation reports it
+		case isSet && (t.Image == spec.BuildName(old.Build) || strings.HasPrefix(t.Image, spec.BuildName(old.Build)+"@")):
+			return fmt.Errorf("%s names a build, not an image in a registry: `orch run` builds it, and "+
+				"`orch service rollback` returns to an earlier image", t.Image)
+		case isSet:
+			t.Build, t.Images = nil, nil
+		case !proto.Equal(&api.TaskSpec{Build: t.Build, Images: t.Images},
+			&api.TaskSpec{Build: old.Build, Images: old.Images}):
+			return fmt.Errorf("cannot change the build of %q here: change the playbook, and deploy it with `orch run`",
+				p.Name)
+		}
+	}
+	return nil
+}
+
+// NeededImages returns the rows of the stored images that nodes need for the tasks which the draft starts.
+func (d *Draft) NeededImages(v state.View) (rows []*api.Image) {
+	platforms := map[string]bool{}
+	for _, n := range v.Nodes() {
+		platforms[spec.NodePlatform(n)] = true
+	}
+	for _, svc := range d.Release.Spec.Services {
+		starts := d.revive || slices.ContainsFunc(d.Changes, func(c *api.Change) bool {
+			return c.Name == svc.Name && (c.Effect == api.EffectStart || c.Effect == api.EffectRollout)
+		})
+		for _, image := range spec.StoredImages(svc.Task) {
+			row := v.Image(d.Release.Stack, image.Id)
+			if starts && row != nil && platforms[row.Platform] && !slices.Contains(rows, row) {
+				rows = append(rows, row)
+			}
+		}
+	}
+	return rows
+}

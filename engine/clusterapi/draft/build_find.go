@@ -1,0 +1,106 @@
+package draft
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// FindImages returns, for each build of a stack, the platforms that it needs and the stack's images of its source.
+func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([]*api.FoundImages, error) {
+	stack := req.GetSpec().GetName()
+	if stack == "" {
+		return nil, invalid("the request has no stack")
+	}
+	builds := spec.Builds(req.Spec)
+	if slices.ContainsFunc(builds, func(build *spec.Build) bool { return len(build.Spec.Platforms) == 0 }) {
+		b.awaitFirstReport(ctx)
+	}
+	v := b.View()
+	rows, running := v.ImagesOf(stack), runningImages(v, stack)
+	var all []*api.FoundImages
+	for _, build := range builds {
+		platforms, err := platformsOf(build, v.Nodes())
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, &api.FoundImages{
+			Key: build.Key, Platforms: platforms, Images: bySource(rows, req.Sources[build.Key], running[build.Key]),
+		})
+	}
+	return all, nil
+}
+
+// platformsOf returns the platforms that a build needs, sorted: those that it declares, or else those of the nodes that
+// its services may run on.
+func platformsOf(build *spec.Build, nodes []*api.Node) ([]string, error) {
+	if len(build.Spec.Platforms) > 0 {
+		return build.Spec.Platforms, nil
+	}
+	platforms := map[string]bool{}
+	for _, svc := range build.Services {
+		for _, n := range candidates(svc, nodes) {
+			platforms[spec.NodePlatform(n)] = true
+		}
+	}
+	if len(platforms) == 0 {
+		return nil, refusal(Blocked, fmt.Errorf("cannot choose a platform for %s, as no node with Docker has "+
+			`connected yet: check `+"`orch node ls`"+`, or set platforms = ["linux/amd64"] in build()`,
+			spec.BuildName(build.Spec)))
+	}
+	return slices.Sorted(maps.Keys(platforms)), nil
+}
+
+// candidates returns the nodes that a service's containers may run on. Nodes that are down or drained count, so that an
+// outage changes no image. If there are none, the service will wait for a node like those that the cluster has: one
+// whose Docker is repaired, or one that gets a label.
+func candidates(svc *api.ServiceSpec, nodes []*api.Node) []*api.Node {
+	var ranks [4][]*api.Node
+	for _, n := range nodes {
+		runtimes := n.GetFacts().GetRuntimes()
+		i := slices.IndexFunc(runtimes, func(r *api.RuntimeFacts) bool { return r.Name == api.RuntimeDocker })
+		if i < 0 || spec.NodePlatform(n) == "" {
+			continue
+		}
+		rank := 0
+		if !usableDocker(runtimes[i]) {
+			rank++
+		}
+		if !spec.Fits(svc, n) {
+			rank += 2
+		}
+		ranks[rank] = append(ranks[rank], n)
+	}
+	for _, best := range ranks {
+		if len(best) > 0 {
+			return best
+		}
+	}
+	return nil
+}
+
+// bySource returns an image of a source for each platform that has one, sorted by platform. It prefers the running
+// ones, so that an unchanged source replaces no task, and then the one that was pushed last.
+func bySource(rows []*api.Image, source string, running []*api.PlatformImage) (found []*api.Image) {
+	isRunning := func(row *api.Image) bool {
+		return slices.ContainsFunc(running, func(i *api.PlatformImage) bool { return i.Id == row.Id })
+	}
+	best := map[string]*api.Image{}
+	for _, row := range rows {
+		if source == "" || !slices.Contains(row.Sources, source) {
+			continue
+		}
+		other := best[row.Platform]
+		if other == nil || isRunning(row) || !isRunning(other) && row.PushedAt.AsTime().After(other.PushedAt.AsTime()) {
+			best[row.Platform] = row
+		}
+	}
+	for _, platform := range slices.Sorted(maps.Keys(best)) {
+		found = append(found, best[platform])
+	}
+	return found
+}
