@@ -46,6 +46,22 @@ func (c *call) arguments() arguments {
 	return arguments{c.fn, all, c.declared}
 }
 
+// again returns a call of with_: one with these arguments, of which kwargs replace some.
+func (a arguments) again(t *starlark.Thread, args starlark.Tuple, kwargs []starlark.Tuple) *call {
+	c := a.fn.begin(t)
+	for _, k := range a.kept {
+		c.values[k.param], c.given[k.param] = k.value, true
+	}
+	if c.declared != nil {
+		c.declared.Given = a.declared.copyGiven()
+	}
+	if len(args) > 0 {
+		c.problem(Problem{Index: 1, Message: "with_ takes only NAME = VALUE"})
+	}
+	c.unpack(nil, kwargs)
+	return c
+}
+
 // values returns the values given for a list parameter.
 func (a arguments) values(name string) []*Value {
 	i, ok := a.fn.index[name]

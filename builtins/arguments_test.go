@@ -28,6 +28,8 @@ var full = map[string]string{
 	"route": `route("a.example.com", path = "/x", strip_path = True, port = "web", tls = "internal", hsts = "1h",
     redirect_from = ["b.example.com"], headers = {"A": "b"}, allow = ["10.0.0.0/8"], max_body = "1Mi", timeout = "1m",
     access_log = "10%")`,
+	"build": `build("app", dockerfile = "x/Dockerfile", target = "t", args = {"A": 1}, platforms = ["arm64"],
+    secrets = [secret("npm", from_env = "NPM")])`,
 	"cert":       `cert(secret("a", generate = 8), secret("b", generate = 8))`,
 	"config":     `config("c", content = "text", path = "/c", mode = 0o400)`,
 	"dependency": `started(job("j", image = "x"), timeout = "1m")`,
@@ -131,6 +133,9 @@ func messageOf(v starlark.Value) proto.Message {
 	}
 	if r, ok := v.(*Value).spec.(*routeValue); ok {
 		return r.spec
+	}
+	if b, ok := v.(*Value).spec.(*built); ok {
+		return b.spec
 	}
 	return v.(*Value).message()
 }

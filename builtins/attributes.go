@@ -48,7 +48,7 @@ func Attributes(of string) []string {
 
 // ownMethods has the attributes that are no arguments, by the type of the value.
 var ownMethods = map[string][]*Func{
-	"service": serviceMethods, "job": serviceMethods, "external": externalMethods,
+	"service": serviceMethods, "job": serviceMethods, "external": externalMethods, "build": {withDoc},
 	"route": {{Name: "url", Returns: "str", attribute: true,
 		Doc: `The route's URL, such as "https://shop.example.com/".`}},
 	"secret": {
@@ -90,7 +90,7 @@ var computed = map[string]bool{"rollout.params": true}
 // Attribute returns the table of an attribute that Attributes returns, or nil if it has
 // none.
 func Attribute(of, name string) *Func {
-	if name == "with_" && (of == "service" || of == "job") {
+	if name == "with_" && slices.Contains(ownMethods[of], withDoc) {
 		return withFunc(Lookup(of))
 	}
 	for _, f := range ownMethods[of] {

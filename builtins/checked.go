@@ -52,7 +52,7 @@ func checkedKeys(kind Kind, check func(string) error) Kind {
 }
 
 var (
-	imageKind      = checked(textKind, checkImage)
+	imageNameKind  = checked(textKind, checkImage)
 	hostnameKind   = checked(textKind, checkHostname)
 	userKind       = checked(scalarKind, checkUser)
 	ownerKind      = checked(scalarKind, checkOwner)

@@ -55,7 +55,7 @@ func init() {
 		{"interactive i stdin_open", "use stdin = True"},
 		{"rm detach d attach",
 			"orch runs every task in the background and removes it itself"},
-		{"build", "orch doesn't build images; push one and name it with image"},
+		{"build", `use image = build(".")`},
 		{"profiles extends", "playbooks are Starlark: use an if, or a function"},
 	} {
 		for _, word := range strings.Fields(hint.words) {

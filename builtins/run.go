@@ -25,6 +25,9 @@ type Run struct {
 	ReadFile func(from, path string) ([]byte, error)
 	// ListFiles returns the paths of the files below a folder of the bundle, from there.
 	ListFiles func(from, dir string) ([]string, error)
+	// CheckPackage returns an error unless a package's folder has exactly the files that are pinned, as a build may
+	// read any of them. It is nil where there are no folders, as on an engine.
+	CheckPackage func(name string) error
 	// Compose evaluates the playbook that a Compose file stands for, and returns its globals.
 	Compose func(thread *starlark.Thread, from, path string) (starlark.StringDict, error)
 	// Composed has the file names of such playbooks, which may call param(), too.

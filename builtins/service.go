@@ -88,7 +88,8 @@ var running = []Param{
 		Doc: `Log driver and its options: {"driver": "json-file", "options": {"max-size": "10m"}}.`},
 	{Name: "pull", Kind: choice("missing", "always", "never"), Default: `"missing"`,
 		Doc: "When to pull the image. By default, a stack keeps the image that the tag pointed to when the stack " +
-			"first used it. always resolves the tag again for each release and restart."},
+			"first used it. always resolves the tag again for each release and restart. It doesn't apply to " +
+			"an image from build()."},
 }
 
 var serviceFunc = &Func{
@@ -102,7 +103,8 @@ var serviceFunc = &Func{
 		{Name: "name", Kind: textKind, Position: true,
 			Doc: "Name within the stack: a-z, 0-9 and -, at most 63 characters."},
 		{Name: "image", Kind: imageKind, Default: "None",
-			Doc: `Container image. Runtime "process" ignores it, so that one playbook works with both runtimes.`},
+			Doc: `Container image: a name or build(). Runtime "process" ignores it, so that one playbook works with ` +
+				"both runtimes."},
 		{Name: "mode", Kind: choice("replicated", "global"), Default: `"replicated"`,
 			Doc: "replicated: `replicas` tasks on any nodes. global: one task on every node."},
 		{Name: "replicas", Kind: countKind, Default: "1",
@@ -154,7 +156,7 @@ var jobFunc = &Func{
 	Params: append([]Param{
 		{Name: "name", Kind: textKind, Position: true,
 			Doc: "Name within the stack: a-z, 0-9 and -, at most 63 characters."},
-		{Name: "image", Kind: imageKind, Default: "None", Doc: "Container image."},
+		{Name: "image", Kind: imageKind, Default: "None", Doc: "Container image: a name or build()."},
 		{Name: "command", Kind: argvKind, Default: "None", PerTask: true,
 			Doc: "Program and arguments; no shell. Required without an image."},
 		{Name: "schedule", Kind: cronKind, Default: "None",
@@ -220,6 +222,7 @@ func (c *call) service() *Service {
 	}
 	c.runtimeRules(s)
 	t.Sidecars = c.sidecars(t)
+	c.pullRules(t)
 	c.run.made = append(c.run.made, named{v, c.fn.Name, s.Name})
 	v.bad = c.bad
 	return v

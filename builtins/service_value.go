@@ -76,7 +76,7 @@ var hostAttribute = &Func{
 // withDoc documents .with_() of services and jobs; withFunc adds their parameters.
 var withDoc = &Func{
 	Name: "with_",
-	Doc: "A method of services and jobs that returns a copy with different arguments.\n" +
+	Doc: "A method of services, jobs and builds that returns a copy with different arguments.\n" +
 		"Each argument replaces the original value as a whole, and None restores the default. To add to a dict or a " +
 		"list, start from the original value: | and + return new ones.",
 	Returns: "service",
@@ -135,17 +135,7 @@ func (s *Service) listensOn(port int) bool {
 func (s *Service) with(
 	t *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple,
 ) (starlark.Value, error) {
-	c := s.fn.begin(t)
-	for _, k := range s.kept {
-		c.values[k.param], c.given[k.param] = k.value, true
-	}
-	if c.declared != nil {
-		c.declared.Given = s.declared.copyGiven()
-	}
-	if len(args) > 0 {
-		c.problem(Problem{Index: 1, Message: "with_ takes only NAME = VALUE"})
-	}
-	c.unpack(nil, kwargs)
+	c := s.again(t, args, kwargs)
 	c.run.reach(s) // it was used, even if no stack has it
 	return c.finish(c.service(), nil)
 }

@@ -24,7 +24,8 @@ var sidecarFunc = &Func{
 	Params: slices.Concat([]Param{
 		{Name: "name", Kind: textKind, Position: true,
 			Doc: "Name within the task: a-z, 0-9 and -, at most 63 characters."},
-		{Name: "image", Kind: imageKind, Default: "None", Doc: `Container image. Ignored by runtime "process".`},
+		{Name: "image", Kind: imageKind, Default: "None",
+			Doc: `Container image: a name or build(). Ignored by runtime "process".`},
 		{Name: "command", Kind: argvKind, Default: "None", PerTask: true,
 			Doc: "Program and arguments; no shell. In a container, the arguments to the entrypoint."},
 		{Name: "start", Kind: choice("before", "after"), Default: `"before"`,
@@ -58,12 +59,13 @@ var sidecarFunc = &Func{
 		s := &api.Sidecar{
 			Name: c.str("name"), Start: c.str("start"), Restart: c.str("restart"), Origin: c.origin(),
 			Task: &api.TaskSpec{
-				Image: c.str("image"), Entrypoint: c.strings("entrypoint"), Command: c.strings("command"),
+				Entrypoint: c.strings("entrypoint"), Command: c.strings("command"),
 				Env: c.dict("env"), User: c.str("user"), Workdir: c.str("workdir"),
 				Health: specOf[*api.HealthCheck](c, "health"), Resources: specOf[*api.Resources](c, "resources"),
 				StopSignal: c.str("stop_signal"), StopGrace: c.duration("stop_grace"),
 			},
 		}
+		s.Task.Image, s.Task.Build = c.taskImage()
 		if c.has("name") && !validServiceName(s.Name) {
 			c.errorf("name", wantName, s.Name)
 		}
@@ -83,7 +85,7 @@ func (c *call) sidecars(t *api.TaskSpec) []*api.Sidecar {
 	for _, v := range c.valuesOf("sidecars") {
 		s := proto.CloneOf(v.spec.(*api.Sidecar))
 		if s.Task.Runtime, s.Task.Pull = t.Runtime, t.Pull; t.Runtime == api.RuntimeProcess {
-			s.Task.Image = ""
+			s.Task.Image, s.Task.Build = "", nil
 		}
 		s.Task.StopSignal = stopSignal(s.Task.StopSignal, t.Runtime)
 		all = append(all, s)

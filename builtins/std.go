@@ -90,7 +90,7 @@ var timeModule = func() starlark.Value {
 
 // Funcs are the tables of all builtins, in the order of the manual.
 var Funcs = slices.Concat(
-	[]*Func{stackFunc, serviceFunc, urlFunc, withDoc, jobFunc, sidecarFunc, externalFunc},
+	[]*Func{stackFunc, serviceFunc, urlFunc, withDoc, jobFunc, sidecarFunc, buildFunc, externalFunc},
 	[]*Func{portFunc, routeFunc, certFunc, networkFunc},
 	[]*Func{volumeFunc, mountFunc, bindFunc, tmpfsFunc, secretFunc, configFunc},
 	healthFuncs,

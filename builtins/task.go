@@ -13,7 +13,7 @@ import (
 // task returns the spec of the service's tasks.
 func (c *call) task() *api.TaskSpec {
 	t := &api.TaskSpec{
-		Runtime: c.str("runtime"), Image: c.str("image"), Pull: c.str("pull"),
+		Runtime: c.str("runtime"), Pull: c.str("pull"),
 		Entrypoint: c.strings("entrypoint"), Command: c.strings("command"), Env: c.dict("env"),
 		User: c.str("user"), Workdir: c.str("workdir"), Hostname: c.str("hostname"),
 		Resources: specOf[*api.Resources](c, "resources"),
@@ -25,6 +25,7 @@ func (c *call) task() *api.TaskSpec {
 		Dns: c.strings("dns"), DnsSearch: c.strings("dns_search"), Stdin: c.bool("stdin"),
 		Sysctls: c.dict("sysctls"), Ulimits: c.dict("ulimits"), Log: get[*api.LogPolicy](c, "log"),
 	}
+	t.Image, t.Build = c.taskImage()
 	if t.Runtime == "" {
 		t.Runtime = api.RuntimeProcess
 		if t.Image != "" {
@@ -165,5 +166,5 @@ func (c *call) runtimeRules(s *api.ServiceSpec) {
 			c.errorf("mounts", "tmpfs works with runtime \"docker\" only")
 		}
 	}
-	t.Image, t.Networks, t.Pull = "", nil, ""
+	t.Image, t.Build, t.Networks, t.Pull = "", nil, nil, ""
 }

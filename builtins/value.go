@@ -85,6 +85,7 @@ func (c *call) made(kind, name string, spec any, attrs starlark.StringDict) *Val
 
 // constructors has an example for each kind of value, for the hints of errors.
 var constructors = map[string]string{
+	"build":      `build(".")`,
 	"cert":       "cert(SECRET, SECRET)",
 	"config":     `config("NAME", file = "FILE")`,
 	"dependency": "ready(SERVICE)",

@@ -122,8 +122,13 @@ func keys(l protoreflect.List) []string {
 
 // key returns the name of an element of a list of messages.
 func key(m protoreflect.Message, i int) string {
-	if r, ok := m.Interface().(*api.RouteSpec); ok {
-		return r.Host + strings.TrimSuffix(r.Path, "/")
+	switch m := m.Interface().(type) {
+	case *api.RouteSpec:
+		return m.Host + strings.TrimSuffix(m.Path, "/")
+	case *api.PlatformImage:
+		return m.Platform
+	case *api.BuildSecret:
+		return m.Id
 	}
 	for _, name := range []protoreflect.Name{"name", "target", "service", "path", "port"} {
 		if f := m.Descriptor().Fields().ByName(name); f != nil && m.Has(f) {

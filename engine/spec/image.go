@@ -22,7 +22,7 @@ func Unkept(paths []string) string {
 // Moves reports whether a task's image comes from a registry and is named by a tag alone, which may
 // refer to another image tomorrow.
 func Moves(t *api.TaskSpec) bool {
-	return t.GetRuntime() == api.RuntimeDocker && t.Pull != api.PullNever && t.Image == Tag(t.Image)
+	return t.GetRuntime() == api.RuntimeDocker && t.Build == nil && t.Pull != api.PullNever && t.Image == Tag(t.Image)
 }
 
 // Kept returns the image that a service keeps from the stack's previous release, so that a moved
@@ -46,6 +46,9 @@ func Kept(old *api.StackSpec, svc *api.ServiceSpec) string {
 func Before(old *api.StackSpec, svc *api.ServiceSpec) string {
 	found := ""
 	for _, was := range old.GetServices() {
+		if was.Task.GetBuild() != nil { // its name, such as "build:api", may look like a tag
+			continue
+		}
 		if image := was.Task.GetImage(); Tag(image) == svc.Task.Image && (found == "" || was.Name == svc.Name) {
 			found = image
 		}

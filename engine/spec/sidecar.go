@@ -67,6 +67,7 @@ func (v *validator) sidecars(s *api.ServiceSpec) {
 		v.oneOf(origin, "sidecar", side.Name, "start", side.Start, "before", "after")
 		v.oneOf(origin, "sidecar", side.Name, "restart", side.Restart, "alone", "task")
 		t := side.Task
+		v.build(origin, s.Name+"/"+side.Name, t)
 		switch {
 		case t.GetRuntime() != s.Task.Runtime:
 			v.problem(origin, "service %q: sidecar %q has runtime %q, but its task has %q",

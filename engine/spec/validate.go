@@ -176,6 +176,7 @@ func (v *validator) service(s *api.ServiceSpec) {
 			}
 		}
 	}
+	v.build(s.Origin, s.Name, t)
 	v.near(s)
 	v.sidecars(s)
 	for _, d := range s.DependsOn {

@@ -1,0 +1,95 @@
+package builtins
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"orch/engine/api"
+)
+
+func checkContext(s string) error {
+	switch {
+	case s == "":
+		return hinted{" is empty", `write "." for the playbook's folder`}
+	case strings.Contains(s, "://") || strings.HasPrefix(s, "git@"):
+		return hinted{fmt.Sprintf(" must be a folder, not the URL %q", s), "check it out next to the playbook"}
+	case strings.HasPrefix(s, "@"):
+		return hinted{fmt.Sprintf(" %q can't name a package: only the package itself can build from its files", s),
+			fmt.Sprintf("for a folder of that name, write %q", "./"+s)}
+	}
+	return checkRelative(strings.TrimPrefix(s, "//"), "the playbook file")
+}
+
+func checkDockerfile(s string) error {
+	if path.Clean(s) == "." || strings.Contains(s, "://") {
+		return hinted{fmt.Sprintf(" must be the path of a file, not %q", s), ""}
+	}
+	return checkRelative(s, "the context")
+}
+
+// checkRelative refuses paths that would mean something else on another machine.
+func checkRelative(s, to string) error {
+	if path.IsAbs(s) || s == "~" || strings.HasPrefix(s, "~/") || strings.Contains(s, `\`) {
+		return hinted{fmt.Sprintf(" must be a path relative to %s, with slashes, not %q", to, s), ""}
+	}
+	return nil
+}
+
+// packageOf returns the package that a file belongs to, or "", and the file's path in it.
+func packageOf(file string) (pkg, inside string) {
+	if name, inside, ok := strings.Cut(file, "//"); ok && strings.HasPrefix(name, "@") {
+		return name[1:], inside
+	}
+	return "", file
+}
+
+// locate sets the paths of a build whose context was written in the file from, and confines packages. What counts is
+// the file that has the call, whoever called its function: an operator passes a package a build, not a path.
+func (c *call) locate(b *api.BuildSpec, from string) {
+	const instead = "call build() in the playbook, and pass its result to the package"
+	pkg, file := packageOf(from)
+	caller, _ := packageOf(c.at.Filename())
+	switch {
+	case caller != "" && caller != pkg:
+		c.errorf("", "a package can't change a build that it didn't declare: %s", instead)
+	case pkg != "" && (b.Image != "" || len(b.Command)+len(b.Secrets) > 0):
+		c.errorf("", "a package's build can't run commands, or use your images, variables or files: %s", instead)
+	}
+	written := c.str("context")
+	if c.has("dockerfile") && path.Clean(c.str("dockerfile")) != "Dockerfile" {
+		b.Dockerfile = path.Clean(c.str("dockerfile"))
+	}
+	if written == "" || c.bad {
+		return
+	}
+	context := path.Join(path.Dir(file), written) // from the root, or from the package's folder
+	if rest, ok := strings.CutPrefix(written, "//"); ok {
+		context = path.Clean(rest)
+	}
+	if pkg == "" {
+		b.Context = c.fromPlaybook(context)
+		return
+	}
+	if !filepath.IsLocal(context) || !filepath.IsLocal(path.Join(context, b.Dockerfile)) {
+		c.errorf("", "a package can't build from outside its own folder: %s", instead)
+		return
+	}
+	if c.run.CheckPackage != nil {
+		if err := c.run.CheckPackage(pkg); err != nil {
+			c.errorf("context", "cannot build from package %q: %v", pkg, err)
+		}
+	}
+	b.Within = c.fromPlaybook(path.Join("vendor", pkg))
+	b.Context = path.Join(b.Within, context)
+}
+
+// fromPlaybook converts a path from the root to one from the folder of the root playbook.
+func (c *call) fromPlaybook(p string) string {
+	rel, err := filepath.Rel(path.Dir(c.run.Root), p)
+	if err != nil {
+		c.errorf("context", "%v", err)
+	}
+	return filepath.ToSlash(rel)
+}

@@ -1,0 +1,145 @@
+package spec
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/internal/lazyregexp"
+)
+
+// maxBuild is the size of a build's declaration, in bytes. Each assignment of a task carries it.
+const maxBuild = 64 << 10
+
+// architectures are those of Linux, as Go and images name them.
+var architectures = strings.Fields(
+	"386 amd64 arm arm64 loong64 mips mips64 mips64le mipsle ppc64 ppc64le riscv64 s390x")
+
+// otherArchitectures maps the names of uname(1), and Docker's default variants, to architectures.
+var otherArchitectures = map[string]string{
+	"x86_64": "amd64", "amd64/v1": "amd64", "aarch64": "arm64", "arm64/v8": "arm64", "arm/v7": "arm",
+}
+
+// ParsePlatform returns the full name of a platform: "linux/arm64" for "arm64", "aarch64" or "linux/arm64/v8".
+func ParsePlatform(s string) (platform string, ok bool) {
+	arch := strings.TrimPrefix(s, "linux/")
+	arch = firstOf(otherArchitectures[arch], arch)
+	return "linux/" + arch, slices.Contains(architectures, arch)
+}
+
+func isPlatform(s string) bool {
+	full, ok := ParsePlatform(s)
+	return ok && full == s
+}
+
+var (
+	buildWord     = lazyregexp.New(`^[a-zA-Z0-9_][a-zA-Z0-9_.-]*$`)
+	storedImageID = lazyregexp.New(`^sha256:[0-9a-f]{64}$`)
+)
+
+// CheckBuild returns the first reason why a build is invalid, or nil.
+func CheckBuild(b *api.BuildSpec) error {
+	ways := 0
+	for _, given := range []bool{b.Context != "", b.Image != "", len(b.Command) > 0} {
+		if given {
+			ways++
+		}
+	}
+	switch {
+	case ways != 1:
+		return errors.New("give exactly one of context, image and command")
+	case b.Context == "" && (b.Dockerfile != "" || b.Target != "" || len(b.Args)+len(b.Secrets) > 0):
+		return errors.New("dockerfile, target, args and secrets need a context")
+	case len(b.Command) > 0 && b.Command[0] == "":
+		return errors.New("command must start with a program")
+	case strings.HasPrefix(b.Image, "-"):
+		return fmt.Errorf("%q is not an image name", b.Image)
+	case b.Target != "" && !buildWord.MatchString(b.Target):
+		return fmt.Errorf("target %q is not the name of a stage, as in `FROM image AS name`", b.Target)
+	case proto.Size(b) > maxBuild:
+		return fmt.Errorf("its arguments are larger than %d KiB: put large values into files of the context",
+			maxBuild>>10)
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.Args)) {
+		if name == "" || strings.Contains(name, "=") {
+			return fmt.Errorf("args has the name %q: a name can't be empty or contain =", name)
+		}
+	}
+	for i, p := range b.Platforms {
+		if !isPlatform(p) || i > 0 && b.Platforms[i-1] >= p {
+			return fmt.Errorf("platforms must be sorted, distinct and like linux/arm64, which %q is not", p)
+		}
+	}
+	if err := checkBuildSecrets(b.Secrets); err != nil {
+		return err
+	}
+	return checkBuildPaths(b)
+}
+
+func checkBuildSecrets(secrets []*api.BuildSecret) error {
+	for i, s := range secrets {
+		switch {
+		case !buildWord.MatchString(s.GetId()):
+			return fmt.Errorf("secrets has the id %q: use letters, digits, '_', '.' and '-'", s.GetId())
+		case i > 0 && secrets[i-1].Id >= s.Id:
+			return fmt.Errorf("secrets must be sorted and distinct, which %q is not", s.Id)
+		case (s.Env == "") == (s.File == ""):
+			return fmt.Errorf("secret %q needs either a variable or a file", s.Id)
+		}
+	}
+	return nil
+}
+
+// checkBuildPaths checks the form of a build's paths, and that a package's build stays in its folder. Only the machine
+// that builds can see links.
+func checkBuildPaths(b *api.BuildSpec) error {
+	for _, p := range []string{b.Context, b.Dockerfile, b.Within} {
+		if p != "" && (path.IsAbs(p) || p != path.Clean(p) || strings.ContainsAny(p, "\\\x00")) {
+			return fmt.Errorf("%q is not a clean relative path", p)
+		}
+	}
+	inside := func(p string) bool {
+		rest, ok := strings.CutPrefix(p+"/", b.Within+"/")
+		return ok && !strings.HasPrefix(rest, "../")
+	}
+	switch {
+	case b.Within == "":
+	case b.Context == "" || len(b.Secrets) > 0:
+		return errors.New("a package's build can't run commands, or use your images, variables or files")
+	case !inside(b.Context) || !inside(path.Join(b.Context, b.Dockerfile)):
+		return errors.New("a package can't build from outside its own folder")
+	}
+	return nil
+}
+
+// build checks the build and the stored images of a task or a sidecar. A sidecar is named as in Programs.
+func (v *validator) build(origin, name string, t *api.TaskSpec) {
+	switch {
+	case t.GetBuild() == nil:
+		if len(t.GetImages()) > 0 {
+			v.problem(origin, "service %q: has stored images, but no build", name)
+		}
+		return
+	case t.Runtime != api.RuntimeDocker:
+		v.problem(origin, "service %q: a build needs runtime \"docker\"", name)
+	}
+	if err := CheckBuild(t.Build); err != nil {
+		v.problem(origin, "service %q: invalid build: %v", name, err)
+	}
+	for i, image := range t.Images {
+		switch {
+		case !isPlatform(image.GetPlatform()):
+			v.problem(origin, "service %q: %q is not a platform such as linux/arm64", name, image.GetPlatform())
+		case !storedImageID.MatchString(image.Id):
+			v.problem(origin, "service %q: %q is not the id of an image", name, image.Id)
+		case i > 0 && t.Images[i-1].GetPlatform() >= image.Platform:
+			v.problem(origin, "service %q: its images must be sorted by platform, with one for each", name)
+		}
+	}
+}
