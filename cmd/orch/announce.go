@@ -26,7 +26,7 @@ var announcers = []struct {
 }{
 	// These change the cluster of the context in use, or show what would change there.
 	{announceCurrent, []string{
-		"run", "deploy", "rollback", "run-once", "plan", "rebalance", "ui",
+		"run", "deploy", "rollback", "run-once", "plan", "build", "rebalance", "ui",
 		"cluster autolock", "cluster ca rotate", "cluster login off", "cluster login set", "cluster token",
 		"cluster ui link", "cluster ui off", "cluster ui on",
 		"job cancel", "job run",

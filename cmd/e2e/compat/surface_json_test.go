@@ -16,6 +16,7 @@ var outputs = []struct{ output, dir, names string }{
 	{"access log", "agent/dataplane/accesslog", "Entry"},
 	{"orch bootstrap", "cmd/internal/bootstrap", "Event HostPlan"},
 	{"orch bootstrap", "cmd/orch/cluster", "findings summary"},
+	{"orch build", "cmd/orch/deploy", "builtImage"},
 	{"orch config inspect", "cmd/orch/manage", "inspectedConfig"},
 	{"orch eval --explain", "playbooks/eval", "Explanation"},
 	{"orch host prepare", "cmd/orch/cluster", "prepared"},

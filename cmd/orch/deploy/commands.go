@@ -12,6 +12,6 @@ import (
 func Commands() cli.Commands {
 	return cli.Commands{
 		"new": newCommand, "run": runCommand, "deploy": deployCommand, "plan": planCommand, "run-once": runOnceCommand,
-		"down": func() *cobra.Command { return local.LinuxOnly(downCommand()) },
+		"build": buildCommand, "down": func() *cobra.Command { return local.LinuxOnly(downCommand()) },
 	}
 }

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
+	"orch/cmd/internal/build"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
@@ -22,6 +24,7 @@ import (
 func planCommand() *cobra.Command {
 	in := &language.ParamFlags{}
 	var output, file string
+	var builds buildFlags
 	cmd := &cobra.Command{
 		Use: "plan PLAYBOOK", Short: "Show what deploying a playbook would change",
 		Long: `Compare a playbook with the cluster and print the changes, field by field, each
@@ -33,6 +36,9 @@ new.
 --out saves the plan. ` + "`orch run --plan FILE`" + ` deploys exactly this plan, or
 refuses if there is a newer release or the rollouts would take different steps
 by then.
+
+Without --out, nothing is built: the plan says which images would be. With it,
+they are built and pushed, and the saved plan names them.
 
 Exits with 0 if there are no changes and with 3 if there are. Exits with 1 if a
 rollout would fail, or if services in other stacks need something that would be
@@ -46,7 +52,7 @@ removed.`,
 			if err != nil {
 				return err
 			}
-			plan, cluster, err := planFor(cmd, r, filepath.Dir(args[0]))
+			plan, cluster, err := planFor(cmd, r, args[0], builds, file == "")
 			switch {
 			case err != nil:
 				return err
@@ -59,6 +65,7 @@ removed.`,
 				if err := writePlan(file, cluster, filepath.Dir(args[0]), plan, r); err != nil {
 					return err
 				}
+				build.AdviseOn(cmd.ErrOrStderr(), r.Spec, filepath.Dir(args[0]), file)
 			}
 			if output == "json" {
 				if err := cli.PrintMessages(cmd, []*api.Plan{plan}); err != nil {
@@ -86,6 +93,7 @@ removed.`,
 		},
 	}
 	in.Flags(cmd)
+	builds.addBuildFlags(cmd)
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
 	cmd.Flags().StringVar(&file, "out", "", "save the plan to a `file`, for orch run --plan")
 	return cmd
@@ -93,20 +101,28 @@ removed.`,
 
 const noCluster = "No cluster runs here: everything is new."
 
-// planFor returns what deploying a playbook of a folder would change, and the id of the cluster, or "" if no cluster
-// runs here.
-func planFor(cmd *cobra.Command, r *eval.Result, dir string) (plan *api.Plan, cluster string, err error) {
+// planFor returns what deploying the playbook at path would change, and the id of the cluster, or "" if no cluster
+// runs here. Unless dryRun is set, it builds and pushes the images that the cluster lacks.
+func planFor(
+	cmd *cobra.Command, r *eval.Result, path string, builds buildFlags, dryRun bool,
+) (plan *api.Plan, cluster string, err error) {
 	ctx := cmd.Context()
 	client, err := clients.Connect(ctx)
 	if errors.Is(err, clients.ErrNoCluster) && !errors.Is(err, clients.ErrDaemonDied) ||
 		errors.Is(err, clients.ErrNeedsLinux) {
-		return &api.Plan{Stack: r.Spec.Name, Changes: spec.Changes(nil, r.Spec), Spec: r.Spec}, "", nil
+		return &api.Plan{
+			Stack: r.Spec.Name, Changes: spec.Changes(nil, r.Spec), Spec: r.Spec, Builds: firstBuilds(r.Spec),
+		}, "", nil
 	}
 	if err != nil {
 		return nil, "", err
 	}
-	request := &api.PlanRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJSON}
-	if request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, dir); err != nil {
+	results, err := builds.build(cmd, client, r.Spec, path, dryRun)
+	if err != nil {
+		return nil, "", err
+	}
+	request := &api.PlanRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: build.Table(results)}
+	if request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, filepath.Dir(path)); err != nil {
 		return nil, "", err
 	}
 	res, err := client.Plan(ctx, connect.NewRequest(request))
@@ -123,10 +139,25 @@ func planFor(cmd *cobra.Command, r *eval.Result, dir string) (plan *api.Plan, cl
 	return res.Msg.Plan, info.Msg.Cluster.GetId(), nil
 }
 
+// firstBuilds returns the builds of a stack for a cluster that would start on this machine.
+func firstBuilds(stack *api.StackSpec) (all []*api.PlannedBuild) {
+	for _, b := range spec.Builds(stack) {
+		planned := &api.PlannedBuild{Key: b.Key, Name: spec.BuildName(b.Spec), Unbuilt: b.Spec.Platforms}
+		if len(planned.Unbuilt) == 0 {
+			planned.Unbuilt = []string{"linux/" + runtime.GOARCH}
+		}
+		for _, svc := range b.Services {
+			planned.Services = append(planned.Services, svc.Name)
+		}
+		all = append(all, planned)
+	}
+	return all
+}
+
 // PrintPlan prints what deploying a playbook would change. Without a cluster, it also prints the events of a simulated
 // first release.
 func PrintPlan(cmd *cobra.Command, r *eval.Result) error {
-	plan, cluster, err := planFor(cmd, r, ".")
+	plan, cluster, err := planFor(cmd, r, "", buildFlags{}, true)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"orch/cmd/internal/build"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
@@ -140,6 +141,15 @@ func (o *runOptions) planRequest(
 	}
 	return &api.ApplyRequest{
 		Bundle: b, ParamsJson: p.ParamsJson, BaseRelease: p.BaseRelease,
-		SpecHash: p.SpecHash, PlanHash: p.Hash, Images: p.Images, Secrets: secrets,
+		SpecHash: p.SpecHash, PlanHash: p.Hash, Images: p.Images, Secrets: secrets, Builds: plannedImages(p),
 	}, nil
+}
+
+// plannedImages returns the table of images that a plan was made with.
+func plannedImages(p *api.Plan) []*api.BuiltImages {
+	var results []build.Result
+	for _, b := range p.Builds {
+		results = append(results, build.Result{Key: b.Key, Images: b.Images, Unbuilt: b.Unbuilt})
+	}
+	return build.Table(results)
 }

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
+	"orch/cmd/internal/build"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/local"
@@ -24,6 +25,7 @@ import (
 // runOptions are the flags of `orch run`.
 type runOptions struct {
 	language.ParamFlags
+	buildFlags
 	detach  bool
 	timeout time.Duration
 	output  string
@@ -47,6 +49,10 @@ running until Ctrl-C, then stops all tasks and leaves no container, network or
 process behind (volumes are kept). With -d, the cluster runs in the background
 until ` + "`orch down`" + `. If a cluster runs, the playbook becomes the next release of
 its stack; only services that changed are updated.
+
+Images that the playbook declares with build() are built on this machine and
+pushed to the cluster first, unless it has an image of the same source. See
+` + "`orch help build`" + `.
 
 If the release would revert what operators changed since the last one (a scale,
 a rollback, a parameter), orch asks for confirmation; without a terminal, it
@@ -76,6 +82,7 @@ nothing was changed.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, strings.Join(args, "")) },
 	}
 	o.Flags(cmd)
+	o.addBuildFlags(cmd)
 	cmd.Flags().BoolVarP(&o.detach, "detach", "d", false, "leave the cluster running in the background")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 10*time.Minute, "stop waiting after this `time`; 0 waits forever")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json for one event per line")
@@ -96,6 +103,10 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	if o.plan != "" && path == "" && o.Given() {
 		return cli.Exit(2, "orch: a plan includes its parameters: "+
 			"leave --set, --params and --env out, or plan again with them")
+	}
+	if o.plan != "" && (o.rebuild || o.builders != nil) {
+		return cli.Exit(2, "orch: a plan includes its images: "+
+			"leave --rebuild and --builder out, or plan again with them")
 	}
 	if path != "" {
 		var err error
@@ -121,14 +132,19 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	case err != nil:
 		return err
 	}
+	var builds []*api.BuiltImages
+	if o.plan == "" { // first, so that a failed build changes nothing
+		builds, err = o.buildAll(cmd, client, result, path)
+	}
 	switch {
+	case err != nil:
 	case o.made != nil:
 		err = createImported(ctx, cmd, client, o.made, ".")
 	case path != "":
 		err = createSecrets(ctx, cmd, client, path, result.Bundle)
 	}
 	if err == nil {
-		err = o.deploy(cmd, client, result, filepath.Dir(path), own != nil)
+		err = o.deploy(cmd, client, result, builds, filepath.Dir(path), own != nil)
 	}
 	if own == nil {
 		return err
@@ -140,6 +156,24 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 		return stopErr
 	}
 	return err
+}
+
+// buildAll returns the images of the playbook at path, and builds those that the cluster lacks.
+func (o *runOptions) buildAll(
+	cmd *cobra.Command, client clients.Cluster, r *eval.Result, path string,
+) ([]*api.BuiltImages, error) {
+	stack, err := r.Spec, error(nil)
+	if o.keep {
+		stack, err = withKeptParams(cmd.Context(), client, r)
+	}
+	var results []build.Result
+	if err == nil {
+		results, err = o.build(cmd, client, stack, path, false)
+	}
+	if cmd.Context().Err() != nil {
+		return nil, errNotDeployed
+	}
+	return build.Table(results), err
 }
 
 // errNotDeployed is returned if an interrupt comes before the release is sent.
@@ -161,7 +195,7 @@ func startDetached(ctx context.Context) (clients.Cluster, error) {
 // deploy creates the release of a playbook in a folder, and waits until it has converged. ephemeral means that the
 // cluster ends with this command.
 func (o *runOptions) deploy(
-	cmd *cobra.Command, client clients.Cluster, r *eval.Result, dir string, ephemeral bool,
+	cmd *cobra.Command, client clients.Cluster, r *eval.Result, builds []*api.BuiltImages, dir string, ephemeral bool,
 ) error {
 	ctx := cmd.Context()
 	var request *api.ApplyRequest
@@ -169,7 +203,7 @@ func (o *runOptions) deploy(
 	if o.plan != "" {
 		request, err = o.planRequest(cmd, client, r)
 	} else {
-		request = &api.ApplyRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJSON}
+		request = &api.ApplyRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: builds}
 		request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, dir)
 	}
 	if err != nil {

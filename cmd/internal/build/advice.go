@@ -1,0 +1,68 @@
+package build
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// advise names the files in the context that change without a change to the program, or that are confidential. The
+// build can read them, so the hash can't leave them out.
+func (j *job) advise() {
+	files := []string{filepath.Join(j.inputs.context, ".git"), j.Playbook}
+	for _, secret := range j.Spec.Secrets {
+		if secret.File != "" {
+			files = append(files, resolve(j.inputs.dir, secret.File))
+		}
+	}
+	j.inputs.advise(j.Log, files...)
+}
+
+// AdviseOn says what to add to .dockerignore if a file that orch has written lies in the context of a build. dir is the
+// folder of the root playbook.
+func AdviseOn(log io.Writer, stack *api.StackSpec, dir, file string) {
+	var seen []string
+	for _, b := range spec.Builds(stack) {
+		if b.Spec.Context == "" {
+			continue
+		}
+		if in, err := locate(dir, b.Spec); err == nil && !slices.Contains(seen, in.context) { // Run reports errors
+			seen = append(seen, in.context)
+			in.advise(log, file)
+		}
+	}
+}
+
+func (in *inputs) advise(log io.Writer, files ...string) {
+	var lines []string
+	for _, file := range files {
+		if path, isHashed := in.find(file); isHashed {
+			lines = append(lines, path)
+		}
+	}
+	if len(lines) > 0 {
+		fmt.Fprintf(log, "Note: %s can copy these files into its image, and each change to them causes a new build.\n"+
+			"Unless the image needs them, add them to %s:\n  %s\n",
+			spec.BuildName(in.spec), in.ignoreFiles()[0], strings.Join(lines, "\n  "))
+	}
+}
+
+// find returns the path of a file in the context, and whether it is a part of the source.
+func (in *inputs) find(file string) (path string, isHashed bool) {
+	folder, err := realPath(filepath.Dir(file))
+	if err != nil || !exists(file) {
+		return "", false
+	}
+	path, isInside := below(in.context, filepath.Join(folder, filepath.Base(file)))
+	rules, err := in.filters()
+	if err != nil || !isInside {
+		return "", false
+	}
+	isIgnored, _, err := rules.match(path)
+	return path, err == nil && !isIgnored
+}

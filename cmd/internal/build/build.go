@@ -1,0 +1,254 @@
+// Package build makes the images of a stack's builds on this machine, and pushes those that the cluster lacks. It only
+// builds what its caller has evaluated: a cluster says which platforms are needed, never what to run.
+package build
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"orch/cmd/internal/push"
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/internal/imagearchive"
+)
+
+// Options say where and whether to build.
+type Options struct {
+	Dir      string    // of the root playbook
+	Playbook string    // path of the root playbook, for advice on .dockerignore; empty: none
+	Rebuild  bool      // build without Docker's cache, even if the stack has an image of the source
+	DryRun   bool      // only say what would be built
+	Builders Builders  // nil: the current Docker builds for all platforms
+	Log      io.Writer // for progress, and the output of programs
+}
+
+// Result is the outcome of one build.
+type Result struct {
+	Key, Name string
+	Services  []string
+	Images    []*api.Image // sorted by platform
+	Built     []string     // platforms whose images this command made
+	Unbuilt   []string     // platforms that a dry run left without an image
+}
+
+// Table returns results as a request for a plan or a release carries them.
+func Table(results []Result) (table []*api.BuiltImages) {
+	for _, r := range results {
+		row := &api.BuiltImages{Key: r.Key, Unbuilt: r.Unbuilt}
+		for _, image := range r.Images {
+			row.Images = append(row.Images, &api.PlatformImage{Platform: image.Platform, Id: image.Id})
+		}
+		table = append(table, row)
+	}
+	return table
+}
+
+// Run returns the images of a stack's builds. It builds and pushes those that the store doesn't have.
+func Run(ctx context.Context, store Store, stack *api.StackSpec, o Options) (results []Result, err error) {
+	var jobs []*job
+	sources := map[string]string{}
+	for _, b := range spec.Builds(stack) {
+		j := &job{Options: o, Build: b, store: store, stack: stack.Name, name: spec.BuildName(b.Spec)}
+		if err := j.identify(ctx); err != nil {
+			return nil, j.failed(ctx, err)
+		}
+		if j.source != "" {
+			sources[b.Key] = j.source
+		}
+		jobs = append(jobs, j)
+	}
+	if len(jobs) == 0 {
+		return nil, nil
+	}
+	found, err := store.Find(ctx, sources)
+	if err != nil {
+		return nil, err
+	}
+	for _, j := range jobs {
+		result, err := j.run(ctx, found[j.Key])
+		if err != nil {
+			return nil, j.failed(ctx, err)
+		}
+		results = append(results, result)
+	}
+	return results, nil
+}
+
+// A job is one build of a stack, for all of its platforms.
+type job struct {
+	Options
+	*spec.Build
+	store       Store
+	stack, name string
+
+	source   string                // as in api.Image; empty for a command, whose inputs are unknown
+	inputs   *inputs               // of a build with a context
+	snapshot snapshot              // of inputs, before the build
+	imageID  string                // in Docker, of a build that names an image
+	archive  *imagearchive.Archive // the latest one, which may serve further platforms; nil: none
+}
+
+// identify finds the source of the build.
+func (j *job) identify(ctx context.Context) (err error) {
+	switch b := j.Spec; {
+	case b.Within != "" && (len(b.Command) > 0 || len(b.Secrets) > 0):
+		return fmt.Errorf("the package in %s may neither run commands nor read secrets on this machine", b.Within)
+	case len(b.Command) > 0:
+	case b.Image != "":
+		j.imageID, err = docker{log: j.Log}.imageID(ctx, b.Image)
+		j.source = dockerSource(j.imageID)
+	default:
+		if j.inputs, err = locate(j.Dir, b); err == nil {
+			j.snapshot, err = j.inputs.scan(ctx)
+			j.source = j.snapshot.source
+		}
+	}
+	return err
+}
+
+// dockerSource returns the source of an image that has an id in some Docker. With the containerd store, that isn't the
+// id that the cluster uses.
+func dockerSource(id string) string { return "docker:" + id }
+
+func (j *job) run(ctx context.Context, found *api.FoundImages) (Result, error) {
+	r := Result{Key: j.Key, Name: j.name}
+	for _, svc := range j.Services {
+		r.Services = append(r.Services, svc.Name)
+	}
+	var missing []string
+	r.Images, missing = decide(j.Spec, found, j.Rebuild)
+	switch {
+	case len(r.Images)+len(missing) == 0:
+		return r, errors.New("the cluster named no platform for it: pass platforms = [\"linux/amd64\"] to build()")
+	case len(missing) == 0 && !j.DryRun:
+		fmt.Fprintf(j.Log, "The source of %s is unchanged: the cluster has its image.\n", j.name)
+	case len(missing) > 0 && j.inputs != nil:
+		j.advise()
+	}
+	if j.DryRun {
+		r.Unbuilt = missing
+		return r, nil
+	}
+	defer j.closeArchive()
+	for _, platform := range missing {
+		image, err := j.produce(ctx, platform)
+		if err != nil {
+			return r, err
+		}
+		r.Images, r.Built = append(r.Images, image), append(r.Built, platform)
+	}
+	slices.SortFunc(r.Images, byPlatform)
+	return r, nil
+}
+
+// produce makes the image for a platform, and pushes it.
+func (j *job) produce(ctx context.Context, platform string) (*api.Image, error) {
+	switch {
+	case len(j.Spec.Command) > 0:
+		if j.imagesFor(platform) == nil {
+			fmt.Fprintf(j.Log, "Running %s for %s.\n", j.name, platform)
+			j.closeArchive()
+			var err error
+			if j.archive, err = runCommand(ctx, j.Spec.Command, j.Dir, platform, j.Log); err != nil {
+				return nil, err
+			}
+		}
+		return j.push(ctx, platform, nil)
+	case j.Spec.Image != "":
+		return j.export(ctx, docker{log: j.Log}, j.imageID, platform, []string{j.source})
+	}
+	return j.build(ctx, platform)
+}
+
+func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
+	fmt.Fprintf(j.Log, "Building %s for %s.\n", j.name, platform)
+	d := docker{host: j.Builders[platform], log: j.Log}
+	id, release, err := d.build(ctx, j.inputs, platform, cacheTag(j.stack, j.Spec, platform), j.Rebuild)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	sources := []string{dockerSource(id)}
+	// A scan that fails has met a change as well, such as a file that was just removed.
+	if after, err := j.inputs.scan(ctx); err == nil && after == j.snapshot {
+		sources = append(sources, j.source)
+	} else if ctx.Err() == nil {
+		fmt.Fprintf(j.Log, "The files of %s changed during the build, so the next run builds it again.\n", j.name)
+	}
+	j.closeArchive()
+	return j.export(ctx, d, id, platform, sources)
+}
+
+// export pushes an image of a Docker. It saves the image only if the cluster doesn't have it.
+func (j *job) export(ctx context.Context, d docker, id, platform string, sources []string) (*api.Image, error) {
+	found, err := j.store.Find(ctx, map[string]string{j.Key: dockerSource(id)})
+	if err != nil {
+		return nil, err
+	}
+	if known := withPlatform(found[j.Key].GetImages(), platform); known != nil {
+		if image, err := j.store.Tag(ctx, known, sources); !errors.Is(err, push.ErrLayersMissing) {
+			return image, err
+		}
+	}
+	if j.archive == nil {
+		if j.archive, err = d.save(ctx, id); err != nil {
+			return nil, err
+		}
+	}
+	return j.push(ctx, platform, sources)
+}
+
+// push sends the archive's image for a platform.
+func (j *job) push(ctx context.Context, platform string, sources []string) (*api.Image, error) {
+	images := j.imagesFor(platform)
+	switch {
+	case len(images) > 1:
+		return nil, fmt.Errorf("the archive holds %d images for %s, but must hold one", len(images), platform)
+	case len(images) == 1:
+		return j.store.Push(ctx, j.name, images[0], sources)
+	}
+	var has []string
+	for _, image := range j.archive.Images {
+		has = append(has, image.Platform)
+	}
+	remedy := "get the image for " + platform
+	if len(j.Spec.Command) > 0 {
+		remedy = "make the command build for $" + platformVariable
+	} else if j.inputs != nil {
+		remedy = fmt.Sprintf("build on such a machine with --builder %s=ssh://HOST", architecture(platform))
+	}
+	return nil, fmt.Errorf("the image is for %s, but %s is needed: %s, or pass platforms = [%q] to build(), which "+
+		"keeps its tasks off other nodes", strings.Join(has, " and "), platform, remedy, has[0])
+}
+
+// imagesFor returns the images of the archive that are for a platform.
+func (j *job) imagesFor(platform string) (images []*imagearchive.Image) {
+	if j.archive == nil {
+		return nil
+	}
+	for _, image := range j.archive.Images {
+		if image.Platform == platform {
+			images = append(images, image)
+		}
+	}
+	return images
+}
+
+func (j *job) closeArchive() {
+	if j.archive != nil {
+		_ = j.archive.Close() // it was only read
+		j.archive = nil
+	}
+}
+
+// failed returns err with the name of the build. After an interrupt, what programs report says nothing.
+func (j *job) failed(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return fmt.Errorf("cannot make the image of %s (%s): %w", j.Services[0].Name, j.name, err)
+}

@@ -1,0 +1,125 @@
+package deploy
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"orch/cmd/internal/build"
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
+	"orch/cmd/orch/language"
+	"orch/engine/api"
+)
+
+// buildFlags are the flags of the commands that build images.
+type buildFlags struct {
+	rebuild  bool
+	builders build.Builders
+}
+
+func (f *buildFlags) addBuildFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.rebuild, "rebuild", false, "build unchanged sources again, without Docker's cache")
+	cmd.Flags().Var(&f.builders, "builder",
+		"build for an architecture on another Docker,\nsuch as arm64=ssh://host; may be repeated")
+}
+
+// build returns the images of a stack whose playbook is at path. Unless dryRun is set, it builds and pushes those that
+// the cluster lacks.
+func (f buildFlags) build(
+	cmd *cobra.Command, client clients.Cluster, stack *api.StackSpec, path string, dryRun bool,
+) ([]build.Result, error) {
+	log := cmd.ErrOrStderr()
+	return build.Run(cmd.Context(), build.Cluster{Client: client, Stack: stack, Progress: log}, stack, build.Options{
+		Dir: filepath.Dir(path), Playbook: path, Rebuild: f.rebuild, DryRun: dryRun, Builders: f.builders, Log: log,
+	})
+}
+
+// builtImage is an element of the output of `orch build -o json`.
+type builtImage struct {
+	Stack    string   `json:"stack"`
+	Build    string   `json:"build"`
+	Services []string `json:"services"`
+	Platform string   `json:"platform"`
+	ID       string   `json:"id"`
+	Built    bool     `json:"built"` // false: the cluster had an image of the source
+}
+
+func buildCommand() *cobra.Command {
+	in := &language.ParamFlags{}
+	var flags buildFlags
+	var output string
+	cmd := &cobra.Command{
+		Use: "build PLAYBOOK", Short: "Build a playbook's images and push them to the cluster",
+		Long: `Build the images that a playbook declares with build(), and push them to the
+cluster without deploying them. ` + "`orch run`" + ` does the same before it deploys.
+
+The program docker builds them on this machine, once for each platform of the
+nodes that may run them. --builder picks another machine's Docker for an
+architecture. Only the layers that the cluster lacks are sent.
+
+Nothing is built if the stack has an image of the same source: the context after
+.dockerignore, the Dockerfile, the target and the arguments. The source doesn't
+include base images, downloads or the values of secrets; to pick up a change in
+those, deploy with ` + "`orch run --rebuild`" + `.
+
+The cluster keeps an image that no release uses for 24 hours. Exits with 1 if a
+build fails, and with 2 if the playbook is invalid.`,
+		Example: "  orch build web.star\n  orch build web.star --builder arm64=ssh://ci@arm.example.com",
+		Args:    cli.Exactly("a playbook"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := cli.CheckOutput(output, "text", "json"); err != nil {
+				return err
+			}
+			r, err := in.Evaluate(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			client, err := clients.Connect(cmd.Context())
+			if err != nil {
+				return err
+			}
+			results, err := flags.build(cmd, client, r.Spec, args[0], false)
+			if err != nil {
+				return err
+			}
+			return printBuilt(cmd, r.Spec.Name, results, output)
+		},
+	}
+	in.Flags(cmd)
+	flags.addBuildFlags(cmd)
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
+	return cmd
+}
+
+func printBuilt(cmd *cobra.Command, stack string, results []build.Result, output string) error {
+	all := []builtImage{}
+	table := cli.Table{Header: []string{"BUILD", "SERVICES", "PLATFORM", "IMAGE", "STATUS"}}
+	for _, r := range results {
+		for _, image := range r.Images {
+			isBuilt, status := slices.Contains(r.Built, image.Platform), "unchanged"
+			if isBuilt {
+				status = "built"
+			}
+			all = append(all, builtImage{stack, r.Name, r.Services, image.Platform, image.Id, isBuilt})
+			id := cli.ShortID(strings.TrimPrefix(image.Id, "sha256:"))
+			table.Add(r.Name, strings.Join(r.Services, ","), image.Platform, id, status)
+		}
+	}
+	switch {
+	case output == "json":
+		text, err := json.Marshal(all)
+		if err != nil {
+			return err
+		}
+		return cli.PrintJSON(cmd, text)
+	case len(all) == 0:
+		fmt.Fprintln(cmd.ErrOrStderr(), "The playbook has nothing to build; see `orch doc build`.")
+		return nil
+	}
+	return table.Print(cmd, "table")
+}
