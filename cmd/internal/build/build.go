@@ -94,9 +94,10 @@ type job struct {
 
 // identify finds the source of the build.
 func (j *job) identify(ctx context.Context) (err error) {
+	if err := spec.CheckBuild(j.Spec); err != nil { // what a package may not do, other than through links
+		return err
+	}
 	switch b := j.Spec; {
-	case b.Within != "" && (len(b.Command) > 0 || len(b.Secrets) > 0):
-		return fmt.Errorf("the package in %s may neither run commands nor read secrets on this machine", b.Within)
 	case len(b.Command) > 0:
 	case b.Image != "":
 		j.imageID, err = docker{log: j.Log}.imageID(ctx, b.Image)

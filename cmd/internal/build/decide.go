@@ -17,11 +17,9 @@ func decide(b *api.BuildSpec, found *api.FoundImages, rebuild bool) (kept []*api
 	if isDeclared {
 		wanted = b.Platforms
 	}
-	if !rebuild && len(b.Command) == 0 {
-		for _, image := range found.GetImages() {
-			if !isDeclared || slices.Contains(wanted, image.Platform) {
-				kept = append(kept, image)
-			}
+	for _, image := range found.GetImages() {
+		if isWanted := slices.Contains(wanted, image.Platform); isWanted && !rebuild || !isWanted && !isDeclared {
+			kept = append(kept, image)
 		}
 	}
 	for _, platform := range wanted {
