@@ -115,7 +115,8 @@ func TestSourceFollowsSpec(t *testing.T) {
 		seen[source] = true
 	}
 	for _, b := range []*api.BuildSpec{
-		{Context: "link"}, {Context: "app", Dockerfile: "../same"}, {Context: "app", Platforms: []string{"linux/arm64"}},
+		{Context: "link"}, {Context: "app", Dockerfile: "../same"},
+		{Context: "app", Platforms: []string{"linux/arm64"}},
 	} {
 		require.Equal(t, plain, scan(t, dir, b).source, b)
 	}
