@@ -18,6 +18,7 @@ import (
 	"orch/engine/clusterapi"
 	"orch/engine/control/rollout"
 	"orch/engine/dispatch"
+	"orch/engine/image"
 	"orch/engine/membership/datadir"
 	"orch/engine/membership/enroll"
 	"orch/engine/membership/fitness"
@@ -58,6 +59,8 @@ type Engine struct {
 	server        *http.Server
 	services      http.Handler // all services, behind access control
 	peers         *http.Transport
+	bulk          *http.Transport // to other engines, for layers
+	images        *image.Service
 	enroll        *enroll.Server
 	dispatcher    *dispatch.Dispatcher
 	history       *event.Ring
@@ -154,12 +157,13 @@ func (e *Engine) open(keys datadir.Keys) (err error) {
 		}
 	}
 	e.enroll = &enroll.Server{
-		Store: e.store, Key: e.key, Announced: e.noteAnnouncement, MayLeave: e.MayLeave, Gone: e.gone,
+		Store: e.store, Key: e.key, Announced: e.noteAnnouncement, MayLeave: e.mayLeaveWithImages, Gone: e.gone,
 	}
 	e.dispatcher = &dispatch.Dispatcher{
 		Store: e.store, Open: e.key.Open, Membership: enroll.Membership, Serves: e.serving.Load,
 		Predecessor: e.store.Predecessor, Logger: e.cfg.Logger,
 	}
+	e.openImages()
 	e.handlers()
 	return nil
 }
@@ -189,6 +193,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	work.Go(func() { e.lead(ctx) })
 	work.Go(func() { e.announce(ctx) })
 	work.Go(func() { e.watchFitness(ctx) })
+	work.Go(func() { e.images.Run(ctx) })
 	select {
 	case <-ctx.Done():
 		e.HandOver()
@@ -215,8 +220,8 @@ func (e *Engine) HandOver() {
 	}
 }
 
-// remember records events, and locks or unlocks this host's keys as the cluster requires. It
-// doesn't change the keys while the log is being replayed, as the state is outdated until then.
+// remember records events, wakes the image store, and locks or unlocks this host's keys as the cluster requires.
+// It doesn't change the keys while the log is being replayed, as the state is outdated until then.
 func (e *Engine) remember(ctx context.Context) {
 	w := e.store.Watch()
 	defer w.Stop()
@@ -229,7 +234,10 @@ func (e *Engine) remember(ctx context.Context) {
 		case <-w.Wake():
 			changes, all := w.Take()
 			e.history.Add(changes)
-			stale = stale || all || clusterChanged(changes)
+			if all || hasChanged[*api.Image](changes) {
+				e.images.Wake()
+			}
+			stale = stale || all || hasChanged[*api.Cluster](changes)
 			if stale && e.store.Replayed() {
 				e.relock()
 				e.recordFormat()
@@ -239,10 +247,12 @@ func (e *Engine) remember(ctx context.Context) {
 	}
 }
 
-func clusterChanged(changes []state.Change) bool {
+// hasChanged reports whether a row of a type was stored or deleted.
+func hasChanged[Row any](changes []state.Change) bool {
 	for _, c := range changes {
 		for _, d := range c.Deltas {
-			if _, is := d.After.(*api.Cluster); is {
+			_, was := d.Before.(Row)
+			if _, is := d.After.(Row); is || was {
 				return true
 			}
 		}
@@ -264,6 +274,9 @@ func (e *Engine) Close() error {
 	}
 	if e.peers != nil {
 		e.peers.CloseIdleConnections()
+	}
+	if e.bulk != nil {
+		e.bulk.CloseIdleConnections()
 	}
 	return err
 }

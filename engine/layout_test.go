@@ -99,6 +99,12 @@ var may = map[string][]string{
 	},
 	"engine/dispatch/tunnel": {"engine/api"},
 
+	"engine/image": {
+		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/security/ca",
+		"engine/image/layerfile", "internal/imagearchive",
+	},
+	"engine/image/layerfile": {"engine/api/layerchunk", "internal/imagearchive"},
+
 	"engine/certs":             {"engine/api", "engine/spec", "engine/state"},
 	"engine/certs/acme":        {"engine/api", "engine/certs", "engine/certs/issuer"},
 	"engine/certs/acme/testca": {},
@@ -129,7 +135,7 @@ var may = map[string][]string{
 	},
 
 	"engine/clusterapi": {
-		"engine/clusterapi/rotate", "engine/volume", "engine/volume/operation",
+		"engine/clusterapi/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/control/status",
 		"engine/security/ca", "engine/security/seal", "engine/control/reconcile", "engine/control/schedule",
 		"engine/membership/enroll", "engine/store/backup", "engine/membership/datadir", "engine/control/rollout",

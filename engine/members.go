@@ -131,9 +131,10 @@ func (e *Engine) members(ctx context.Context, r *loop.Run) error {
 
 // changeMembers takes the next step toward the wanted engines, if there is one.
 func (e *Engine) changeMembers(ctx context.Context, v state.View) error {
+	announced := e.announcedWithImages(ctx)
 	e.changing.Lock()
 	defer e.changing.Unlock()
-	s := quorum.Next(v.Engines(), e.servers(), e.announcements.forQuorum(), e.store.Applied(), time.Now())
+	s := quorum.Next(v.Engines(), e.servers(), announced, e.store.Applied(), time.Now())
 	if s == nil {
 		return nil
 	}
@@ -202,6 +203,9 @@ func (e *Engine) Engines() []*api.EngineStatus {
 			s.State, s.Reason = api.EngineVoter, ""
 		} else {
 			s.Reason = "it is catching up with the log"
+			if len(v.Images()) > 0 {
+				s.Reason += " and the images"
+			}
 		}
 		if m.ID == leader {
 			s.State = api.EngineLeader

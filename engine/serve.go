@@ -49,6 +49,7 @@ func (e *Engine) handlers() {
 	mux.Handle(apiconnect.NewNodeServiceHandler(nodeService{&enroll, e}, apiconnect.Uncompressed(), audited, limited))
 	// Compressing what operators upload would cost an engine 20 s of CPU time for each GB.
 	mux.Handle(apiconnect.NewTunnelServiceHandler(nodeEnds{tunnels}, apiconnect.Uncompressed()))
+	mux.Handle(apiconnect.NewImageServiceHandler(e.images, apiconnect.Uncompressed(), limited)) // chunks are compressed
 	// Operators wait for large answers: compression has to be fast.
 	compression := connect.WithCompression("gzip",
 		func() connect.Decompressor { return &gzip.Reader{} },
@@ -61,7 +62,7 @@ func (e *Engine) handlers() {
 		Evaluator: e.cfg.Evaluator, Strategy: e.cfg.Strategy,
 		LogSource: e.dispatcher, Nodes: gate, Key: e.key, History: e.history, Version: e.cfg.Version,
 		Enroll: &enroll, Engines: e, NodeID: e.id, Tunnels: tunnels, Metrics: exporter.Text,
-		Notify: notify, CommitStall: e.store.Stalled, Logger: e.cfg.Logger,
+		Notify: notify, CommitStall: e.store.Stalled, Images: e.images, Logger: e.cfg.Logger,
 	}, compression, onlyLarge, audited, limited, connect.WithInterceptors(clusterapi.Worded{})))
 	anywhere := &leaderproxy.Forwarder{
 		Local: mux, View: e.store.View, Leads: e.serving.Load, Leader: e.otherLeader, Why: e.whyNoLeader,

@@ -3,29 +3,111 @@ package clusterapi
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/security/access"
+	"orch/engine/security/audit"
+	"orch/engine/security/ca"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/internal/imagearchive"
 )
 
-var errNoImages = errors.New("this engine doesn't store images")
+// Images is the layers of the stored images, on all engines. See image.Service for the methods.
+type Images interface {
+	Missing(ctx context.Context, layers []*api.Layer) ([]string, error)
+	Receive(context.Context, *connect.BidiStream[api.PushLayerRequest, api.PushLayerResponse]) error
+	Replicate(
+		ctx context.Context, ids []string, progress func(synced, needed int),
+	) (layers []*api.Layer, missing []string, err error)
+	Holders(ctx context.Context, images []*api.Image) [][]string
+	Available(ctx context.Context, images []*api.Image) error
+	MayLeave(ctx context.Context, engine string) error
+}
 
-// BeginPush implements apiconnect.ClusterServiceHandler.
+// maxSourceLength is the length in bytes of the longest source of an image.
+const maxSourceLength = 256
+
+// BeginPush returns which layers of an image have to be pushed.
 func (s *Server) BeginPush(
-	context.Context, *connect.Request[api.BeginPushRequest],
+	ctx context.Context, r *connect.Request[api.BeginPushRequest],
 ) (*connect.Response[api.BeginPushResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errNoImages)
+	if err := s.mayPush(ctx, r.Msg.Stack); err != nil {
+		return nil, err
+	}
+	missing, err := s.Images.Missing(ctx, r.Msg.Layers)
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&api.BeginPushResponse{Missing: missing}), nil
 }
 
-// PushLayer implements apiconnect.ClusterServiceHandler.
-func (s *Server) PushLayer(context.Context, *connect.BidiStream[api.PushLayerRequest, api.PushLayerResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errNoImages)
+// mayPush returns an error if the row of an image would be refused, so that nothing is uploaded in vain.
+func (s *Server) mayPush(ctx context.Context, stack string) error {
+	v := s.Store.View()
+	if !spec.IsName(stack) {
+		return invalid("invalid stack name %.80q", stack)
+	}
+	if v.Cluster().GetVersion() < state.Set(putImage(&api.Image{Stack: stack})) {
+		return connect.NewError(connect.CodeFailedPrecondition, errors.New(
+			"the cluster can't store images until all engines are upgraded: `orch cluster info` shows their versions"))
+	}
+	return access.MayChange(v, ca.From(ctx), stack)
 }
 
-// CommitImage implements apiconnect.ClusterServiceHandler.
-func (s *Server) CommitImage(
-	context.Context, *connect.Request[api.CommitImageRequest], *connect.ServerStream[api.CommitImageResponse],
+func putImage(image *api.Image) *api.Command {
+	return &api.Command{Kind: &api.Command_PutImage{PutImage: image}}
+}
+
+// PushLayer stores a layer on this engine.
+func (s *Server) PushLayer(
+	ctx context.Context, stream *connect.BidiStream[api.PushLayerRequest, api.PushLayerResponse],
 ) error {
-	return connect.NewError(connect.CodeUnimplemented, errNoImages)
+	return s.Images.Receive(ctx, stream)
+}
+
+// CommitImage stores the row of an image, once a majority of the engines has synced its layers.
+func (s *Server) CommitImage(
+	ctx context.Context, r *connect.Request[api.CommitImageRequest], stream *connect.ServerStream[api.CommitImageResponse],
+) error {
+	if err := s.mayPush(ctx, r.Msg.Stack); err != nil {
+		return err
+	}
+	config, err := imagearchive.ParseConfig(r.Msg.Config)
+	if err != nil {
+		return invalid("%w", err)
+	}
+	if slices.ContainsFunc(r.Msg.Sources, func(source string) bool { return len(source) > maxSourceLength }) {
+		return invalid("a source of an image may have at most %d bytes", maxSourceLength)
+	}
+	last := &api.CommitImageResponse{}
+	layers, missing, err := s.Images.Replicate(ctx, config.DiffIDs, func(synced, needed int) {
+		last.Synced, last.Needed = uint32(synced), uint32(needed)
+		_ = stream.Send(last) // if the client is gone, ctx ends
+	})
+	if err != nil {
+		return err
+	}
+	if last.Missing = missing; len(missing) > 0 {
+		return stream.Send(last)
+	}
+	image := &api.Image{
+		Stack: r.Msg.Stack, Id: config.ID, Platform: config.Platform, Config: config.JSON, Layers: layers,
+		Sources: r.Msg.Sources,
+	}
+	if built := timestamppb.New(config.Created); !config.Created.IsZero() && built.IsValid() {
+		image.BuiltAt = built
+	}
+	audit.Describe(ctx, &api.AuditEntry{About: "an image of stack " + image.Stack, Detail: image.Id})
+	if _, err := s.propose(ctx, putImage(image)); err != nil {
+		return err
+	}
+	if last.Image = s.Store.View().Image(image.Stack, image.Id); last.Image == nil {
+		return connect.NewError(connect.CodeAborted, errors.New("the image was removed right away: push it again"))
+	}
+	return stream.Send(last)
 }

@@ -79,7 +79,7 @@ func (s *Server) UpdateNode(
 		return nil, invalid("a node's role is engine or worker, not %q", m.Role)
 	}
 	role := api.ParseRole(m.Role)
-	if err := s.mayBecome(n, ca.Role(role)); err != nil {
+	if err := s.mayBecome(ctx, n, ca.Role(role)); err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	set := &api.SetNode{Id: n.Id, Availability: m.Availability, Role: role, Labels: m.Labels, HostKey: m.HostKey}
@@ -105,12 +105,15 @@ func invalid(format string, args ...any) error {
 }
 
 // mayBecome returns an error if a node can't have a role.
-func (s *Server) mayBecome(n *api.Node, role ca.Role) error {
+func (s *Server) mayBecome(ctx context.Context, n *api.Node, role ca.Role) error {
 	switch {
 	case role == "" || n.Role == string(role):
 		return nil
 	case role == ca.Agent:
 		if err := s.Engines.MayLeave(n.Id); err != nil {
+			return fmt.Errorf("node %q can't be demoted: %w", n.Name, err)
+		}
+		if err := s.Images.MayLeave(ctx, n.Id); err != nil {
 			return fmt.Errorf("node %q can't be demoted: %w", n.Name, err)
 		}
 	case n.EngineAddress == "":
@@ -191,7 +194,7 @@ func (s *Server) Admit(
 ) (*connect.Response[api.Membership], error) {
 	m := r.Msg
 	if n := s.Store.View().Node(m.NodeId); n != nil {
-		if err := s.mayBecome(n, ca.Role(m.Role)); err != nil {
+		if err := s.mayBecome(ctx, n, ca.Role(m.Role)); err != nil {
 			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 		}
 	}

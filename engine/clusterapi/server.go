@@ -76,6 +76,7 @@ type Server struct {
 	Version   string
 	Enroll    *enroll.Server
 	Engines   Engines
+	Images    Images
 	NodeID    string // of this engine
 	Tunnels   *tunnel.Exchange
 	Metrics   func(context.Context) ([]byte, error)                 // returns this engine's metrics as text

@@ -8,6 +8,7 @@
 //	membership.json  api.Membership: certificate, roots, engines
 //	host.json        Settings
 //	raft.db, snapshots/   an engine's log
+//	layers/          an engine's layers of images
 //	format           the version of the log's entries
 package datadir
 
@@ -30,6 +31,9 @@ import (
 	"orch/engine/security/ca"
 	"orch/internal/atomicfile"
 )
+
+// Layers is the folder in which an engine keeps the layers of images.
+const Layers = "layers"
 
 // Folder is an open data directory.
 type Folder struct {
@@ -237,7 +241,8 @@ func (f *Folder) Leave() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var failed error
-	for _, name := range []string{"membership.json", "keys.json", "node-id", "host.json", "raft.db", "snapshots"} {
+	names := []string{"membership.json", "keys.json", "node-id", "host.json", "raft.db", "snapshots", Layers}
+	for _, name := range names {
 		failed = errors.Join(failed, os.RemoveAll(f.path(name)))
 	}
 	if failed != nil {
@@ -247,12 +252,18 @@ func (f *Folder) Leave() error {
 	return f.readFresh()
 }
 
-// ForgetLog deletes an engine's log, because the node is no longer an engine or will get the log again.
+// ForgetLog deletes an engine's log and layers, because the node is no longer an engine.
 func (f *Folder) ForgetLog() error {
 	if err := errors.Join(os.RemoveAll(f.path("raft.db")), os.RemoveAll(f.path("snapshots"))); err != nil {
 		return fmt.Errorf("cannot remove the engine's log: %w", err)
 	}
-	return f.UpdateKeys(func(k *Keys) { *k = Keys{Node: k.Node, Disk: k.Disk} })
+	if err := f.UpdateKeys(func(k *Keys) { *k = Keys{Node: k.Node, Disk: k.Disk} }); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(f.path(Layers)); err != nil {
+		return fmt.Errorf("cannot remove the engine's layers: %w", err)
+	}
+	return nil
 }
 
 // HasLog reports whether there is an engine's log.

@@ -25,6 +25,8 @@ type Announcement struct {
 	Applied uint64
 	// Rejoining means that the engine has replaced a damaged log, and that the new one doesn't reach its removal yet.
 	Rejoining bool
+	// LacksImages means that the engine has yet to copy layers of images from the voters.
+	LacksImages bool
 }
 
 const (
@@ -70,7 +72,7 @@ func Next(nodes []*api.Node, servers []Server, announced map[string]Announcement
 			return &Step{Action: Remove, ID: s.ID}
 		case fresh && a.Address != s.Address:
 			return &Step{Move, s.ID, a.Address, s.Voter}
-		case fresh && !s.Voter && !a.Rejoining && a.Applied+near >= applied:
+		case fresh && !s.Voter && !a.Rejoining && !a.LacksImages && a.Applied+near >= applied:
 			return &Step{Promote, s.ID, s.Address, true}
 		}
 	}

@@ -1,0 +1,107 @@
+package image
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/image/layerfile"
+)
+
+// chunkTimeout is how long an engine waits for the next chunk from another one.
+const chunkTimeout = time.Minute
+
+// SyncLayers implements apiconnect.ImageServiceHandler.
+func (s *Service) SyncLayers(
+	ctx context.Context, r *connect.Request[api.SyncLayersRequest], stream *connect.ServerStream[api.SyncLayersResponse],
+) error {
+	return s.coded(s.sync(ctx, r.Msg.Layers, func(fetched uint64) {
+		_ = stream.Send(&api.SyncLayersResponse{Fetched: fetched}) // if the caller is gone, ctx ends
+	}))
+}
+
+// sync returns once this engine has the layers of a push on its disk, safe from the keeper. After each one that it has
+// fetched, it calls progress with the bytes so far.
+func (s *Service) sync(ctx context.Context, layers []*api.Layer, progress func(fetched uint64)) error {
+	if lacking := s.lacking(layers); len(lacking) > 0 {
+		all, fetched := s.locate(ctx, lacking), uint64(0)
+		for _, l := range lacking {
+			if err := s.fetch(ctx, l, all.holders(l.DiffId)); err != nil {
+				return err
+			}
+			fetched += l.Stored
+			progress(fetched)
+		}
+	}
+	return s.Files.Touch(diffIDs(layers)...)
+}
+
+// lacking returns those of the layers that this engine doesn't have.
+func (s *Service) lacking(layers []*api.Layer) (lacking []*api.Layer) {
+	for _, l := range layers {
+		if _, err := s.Files.Stat(l.GetDiffId()); err != nil {
+			s.noteUnreadable(err)
+			lacking = append(lacking, l)
+		}
+	}
+	return lacking
+}
+
+// fetch copies a layer from one of its holders. If that fails, the next one continues at the same place.
+func (s *Service) fetch(ctx context.Context, l *api.Layer, holders reports) error {
+	err := fmt.Errorf("no engine that answers has layer %s", short(l.DiffId))
+	for _, i := range rand.Perm(len(holders)) {
+		err = s.fetchFrom(ctx, l, holders[i].Engine)
+		if errors.Is(err, layerfile.ErrConflict) { // what an earlier upload had left was wrong, and is gone
+			err = s.fetchFrom(ctx, l, holders[i].Engine)
+		}
+		if err == nil || errors.Is(err, layerfile.ErrFull) || ctx.Err() != nil {
+			break
+		}
+	}
+	return err
+}
+
+func (s *Service) fetchFrom(ctx context.Context, l *api.Layer, from Engine) error {
+	w, err := s.Files.Begin(l.DiffId)
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	if w.IsStored() {
+		return nil
+	}
+	// Don't fill the disk in each attempt, only to find that the layer doesn't fit.
+	if room, err := s.Files.Room(); err != nil {
+		return err
+	} else if room < l.Stored-min(l.Stored, w.Offset()) {
+		return layerfile.ErrFull
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stalled := time.AfterFunc(chunkTimeout, cancel)
+	defer stalled.Stop()
+	stream, err := s.Client(from.Address).FetchLayer(ctx,
+		connect.NewRequest(&api.FetchLayerRequest{DiffId: l.DiffId, Offset: w.Offset()}))
+	if err == nil {
+		defer stream.Close()
+		defer cancel() // first, so that Close doesn't read the rest
+		for stream.Receive() {
+			if err := w.Append(stream.Msg().Frame); err != nil {
+				return err
+			}
+			stalled.Reset(chunkTimeout)
+		}
+		err = stream.Err()
+	}
+	// An offset beyond the layer's end means that the partial file is wrong, which Commit finds out.
+	if err != nil && connect.CodeOf(err) != connect.CodeInvalidArgument {
+		return fmt.Errorf("cannot fetch layer %s from %s: %s", short(l.DiffId), s.name(from.ID), text(err))
+	}
+	return w.Commit()
+}

@@ -1,0 +1,148 @@
+package image
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/image/layerfile"
+	"orch/internal/wake"
+)
+
+const (
+	// keepEvery is the interval between the keeper's passes while nothing wakes it.
+	keepEvery = time.Minute
+	// keepPause is the shortest pause between two passes, and the first one after a pass that left work.
+	keepPause = 250 * time.Millisecond
+	// keepPushedFor is how long the layers of a push that never stored its row are kept.
+	keepPushedFor = 24 * time.Hour
+	// clockSlack is how far an engine's clock may be ahead of the leader's without delaying the removal of layers.
+	clockSlack = time.Minute
+	// scrubEvery is the interval at which each layer is read, to find damage while other copies are intact.
+	scrubEvery = 24 * time.Hour
+)
+
+// Wake makes Run look at the rows and the files again. It must be called when rows of images change.
+func (s *Service) Wake() { s.changed.Set() }
+
+// Run keeps this engine's files level with the rows until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	k := s.keeper()
+	retry, logged := keepPause, ""
+	for {
+		pause := wake.Aligned(keepEvery)
+		if err := k.pass(ctx, time.Now()); err == nil {
+			retry, logged = keepPause, ""
+		} else {
+			pause, retry = retry, min(2*retry, keepEvery)
+			if err.Error() != logged && ctx.Err() == nil && !errors.Is(err, errOutdated) {
+				s.Logger.Warn("cannot bring this engine's images up to date", "error", err)
+				logged = err.Error()
+			}
+		}
+		wake.Sleep(ctx, keepPause)
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.changed.C():
+		case <-time.After(pause - keepPause):
+		}
+	}
+}
+
+// keeper is what Run remembers between its passes. Nothing is lost without it.
+type keeper struct {
+	*Service
+	scrubbed map[string]time.Time // when a layer was last read, or first seen
+	asked    map[string]request   // by the id of an image
+}
+
+func (s *Service) keeper() *keeper {
+	return &keeper{Service: s, scrubbed: map[string]time.Time{}, asked: map[string]request{}}
+}
+
+var errOutdated = errors.New("this engine's state may be outdated")
+
+// pass deletes what no row names, and fetches what this engine lacks. An error means that work is left.
+func (k *keeper) pass(ctx context.Context, now time.Time) error {
+	current := k.IsCurrent() // before the view is taken
+	images := k.View().Images()
+	layers, swept := layersOf(images...), errOutdated
+	if current {
+		swept = k.sweep(images, now)
+	}
+	k.scrub(ctx, layers, now)
+	if err := k.complete(ctx, images, k.lacking(layers), now); err != nil {
+		return err
+	}
+	return swept
+}
+
+// sweep deletes the layers that no row names, and that no push in progress needs.
+func (k *keeper) sweep(images []*api.Image, now time.Time) error {
+	pushed := map[string]time.Time{}
+	for _, image := range images {
+		for _, l := range image.Layers {
+			if at := image.PushedAt.AsTime(); at.After(pushed[l.DiffId]) {
+				pushed[l.DiffId] = at
+			}
+		}
+	}
+	var failed error
+	for id, at := range pushed {
+		// A later touch is from another push, whose row may be stored just after this one is removed.
+		if err := k.Files.Release(id, at.Add(clockSlack)); !errors.Is(err, layerfile.ErrMissing) {
+			failed = errors.Join(failed, err)
+		}
+	}
+	isNamed := func(id string) bool { return !pushed[id].IsZero() }
+	maps.DeleteFunc(k.scrubbed, func(id string, _ time.Time) bool { return !isNamed(id) })
+	return errors.Join(failed, k.Files.Sweep(isNamed, now.Add(-keepPushedFor)))
+}
+
+// scrub reads one layer that is due, which sets it aside if it is damaged.
+func (k *keeper) scrub(ctx context.Context, layers []*api.Layer, now time.Time) {
+	for _, l := range layers {
+		if last, seen := k.scrubbed[l.DiffId]; !seen {
+			k.scrubbed[l.DiffId] = now
+		} else if now.Sub(last) >= scrubEvery {
+			k.scrubbed[l.DiffId] = now
+			if err := k.Files.Read(l.DiffId, 0, func([]byte) error { return ctx.Err() }); err != nil && ctx.Err() == nil {
+				k.noteUnreadable(err)
+			}
+			return
+		}
+	}
+}
+
+// complete fetches the lacking layers from other engines. The leader asks nodes for those that no engine has.
+func (k *keeper) complete(ctx context.Context, images []*api.Image, lacking []*api.Layer, now time.Time) error {
+	if len(lacking) == 0 {
+		clear(k.asked)
+		return nil
+	}
+	all := k.locate(ctx, lacking)
+	if lost := all.missing(lacking); len(lost) > 0 && k.Leads() {
+		k.requestSupplies(ctx, images, lost, now)
+	}
+	var first error
+	left := 0
+	for _, l := range lacking {
+		err := k.fetch(ctx, l, all.holders(l.DiffId))
+		if err == nil {
+			err = k.Files.Release(l.DiffId, time.Now()) // it is here for its row, and not for a push
+		}
+		if err != nil {
+			if left++; first == nil {
+				first = err
+			}
+		}
+	}
+	if first != nil {
+		return fmt.Errorf("it lacks %d of their layers: %w", left, first)
+	}
+	return nil
+}

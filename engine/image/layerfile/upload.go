@@ -1,0 +1,264 @@
+package layerfile
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+
+	"orch/engine/api/layerchunk"
+)
+
+// syncEvery is how many bytes an upload writes between two syncs. On a journaling file system, the log's fsync may have
+// to wait for all that was written before it, so that must stay small.
+const syncEvery = 4 << 20
+
+// upload is the partial file of a layer. All writers of the layer share it: whoever has the next chunk first appends
+// it. So none waits for another one, and the disk holds the layer once.
+type upload struct {
+	id, path string
+	writers  int // guarded by Store.mu
+
+	mu       sync.Mutex
+	end      cursor // its file is nil until the first writer has opened it
+	size     uint64 // uncompressed
+	hash     hash.Hash
+	plain    []byte // buffer
+	unsynced int
+	stored   bool
+	failed   error // why the file was discarded
+}
+
+// Writer adds a layer to a Store. It is for one goroutine, which must call Close.
+type Writer struct {
+	store  *Store
+	upload *upload
+	offset uint64
+	own    uint64 // uncompressed bytes of the file that came from this writer
+}
+
+// Begin starts or continues the upload of a layer.
+func (s *Store) Begin(id string) (*Writer, error) {
+	path, err := s.path(id)
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	u := s.uploads[id]
+	if u == nil {
+		u = &upload{id: id, path: path}
+		if s.uploads == nil {
+			s.uploads = map[string]*upload{}
+		}
+		s.uploads[id] = u
+	}
+	u.writers++
+	s.mu.Unlock()
+
+	w := &Writer{store: s, upload: u}
+	if err := w.join(); err != nil {
+		w.Close()
+		return nil, err
+	}
+	return w, nil
+}
+
+// IsReceiving reports whether a layer has a Writer.
+func (s *Store) IsReceiving(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.uploads[id] != nil
+}
+
+func (w *Writer) join() error {
+	s, u := w.store, w.upload
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.end.file == nil && !u.stored && u.failed == nil {
+		if info, err := s.Stat(u.id); err == nil && s.Touch(u.id) == nil {
+			u.size, u.stored = info.Size, true
+			w.detach()
+		} else if err := u.resume(); err != nil {
+			return w.discard(err)
+		}
+	}
+	if w.offset = u.size; !u.stored {
+		w.offset -= u.size % layerchunk.Size // a sender can only start at a chunk
+	}
+	return u.failed
+}
+
+// resume opens the partial file, and keeps its full chunks up to the first one that is damaged.
+func (u *upload) resume() error {
+	dir := filepath.Dir(u.path)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := syncDir(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(u.path+partial, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	u.end, u.hash = cursor{file: file}, sha256.New()
+	var frame []byte
+	for c := u.end; ; u.end = c {
+		if frame, err = c.next(frame); err == nil {
+			u.plain, err = layerchunk.Decode(u.plain, frame)
+		}
+		if err != nil || len(u.plain) != layerchunk.Size {
+			return file.Truncate(u.end.at)
+		}
+		u.hash.Write(u.plain)
+		u.size += layerchunk.Size
+	}
+}
+
+// Offset returns the uncompressed offset of the chunk that Append expects.
+func (w *Writer) Offset() uint64 { return w.offset }
+
+// IsStored reports whether the layer is complete and synced, which may be the work of another Writer.
+func (w *Writer) IsStored() bool {
+	w.upload.mu.Lock()
+	defer w.upload.mu.Unlock()
+	return w.upload.stored
+}
+
+// Append adds the next chunk. If the disk has no room for it, the whole upload is discarded.
+func (w *Writer) Append(frame []byte) (err error) {
+	u := w.upload
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case u.failed != nil:
+		return u.failed
+	case w.offset < u.size:
+		w.offset = min(w.offset+layerchunk.Size, u.size)
+		return nil
+	case u.stored:
+		return nil
+	case u.size%layerchunk.Size != 0:
+		return w.refuse("only the last chunk of layer %s may be shorter than %d bytes", u.id, layerchunk.Size)
+	case len(frame) > frameLimit:
+		return fmt.Errorf("%w: a chunk of layer %s has %d bytes", ErrInvalid, u.id, len(frame))
+	}
+	if u.plain, err = layerchunk.Decode(u.plain, frame); err != nil {
+		return fmt.Errorf("%w: layer %s: %w", ErrInvalid, u.id, err)
+	} else if len(u.plain) == 0 {
+		return fmt.Errorf("%w: a chunk of layer %s is empty", ErrInvalid, u.id)
+	}
+	if room, err := w.store.Room(); err != nil {
+		return err
+	} else if room < uint64(len(frame))+2*markSize {
+		return w.discard(ErrFull)
+	}
+	if err := u.write(frame); err != nil {
+		return w.discard(err)
+	}
+	u.hash.Write(u.plain)
+	u.size += uint64(len(u.plain))
+	w.offset, w.own = u.size, w.own+uint64(len(u.plain))
+	return nil
+}
+
+func (u *upload) write(frame []byte) error {
+	for _, b := range [][]byte{header(u.end.number, frame).bytes(), frame} {
+		if _, err := u.end.file.WriteAt(b, u.end.at); err != nil {
+			return err
+		}
+		u.end.at += int64(len(b))
+	}
+	u.end.number++
+	if u.unsynced += len(frame); u.unsynced < syncEvery {
+		return nil
+	}
+	u.unsynced = 0
+	return u.end.file.Sync()
+}
+
+// Commit declares the layer complete. It checks the hash, and returns once the file and its name are synced.
+func (w *Writer) Commit() error {
+	u := w.upload
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.stored || u.failed != nil {
+		return u.failed
+	}
+	if got := idPrefix + hex.EncodeToString(u.hash.Sum(nil)); got != u.id {
+		if w.offset < u.size { // leave the file to the writer that is ahead
+			return ErrConflict
+		}
+		return w.refuse("the content that was sent as layer %s has the hash %s", u.id, got)
+	}
+	if err := u.finish(); err != nil {
+		return w.discard(err)
+	}
+	u.stored = true
+	w.detach()
+	return nil
+}
+
+func (u *upload) finish() error {
+	if _, err := u.end.file.WriteAt(trailer(u.size).bytes(), u.end.at); err != nil {
+		return err
+	}
+	if err := u.end.file.Sync(); err != nil {
+		return err
+	}
+	if err := os.Rename(u.path+partial, u.path+complete); err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(u.path))
+}
+
+// refuse discards an upload with wrong content. The writer is only to blame if it has sent all of that.
+func (w *Writer) refuse(format string, args ...any) error {
+	err := w.discard(ErrConflict)
+	if w.own == w.upload.size {
+		return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
+	}
+	return err
+}
+
+// discard removes the partial file, and makes all of its writers fail. After a failed sync, the kernel may show content
+// that the disk lacks, so nothing of the file can be trusted.
+func (w *Writer) discard(why error) error {
+	if errors.Is(why, syscall.ENOSPC) || errors.Is(why, syscall.EDQUOT) {
+		why = ErrFull
+	}
+	_ = os.Remove(w.upload.path + partial) // if it stays, the next upload checks it, or Sweep removes it
+	w.upload.failed = why
+	w.detach()
+	return why
+}
+
+// detach makes later writers start afresh.
+func (w *Writer) detach() {
+	w.store.mu.Lock()
+	defer w.store.mu.Unlock()
+	if w.store.uploads[w.upload.id] == w.upload {
+		delete(w.store.uploads, w.upload.id)
+	}
+}
+
+// Close ends the writer. What it has appended stays for the next one.
+func (w *Writer) Close() {
+	s, u := w.store, w.upload
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if u.writers--; u.writers > 0 {
+		return
+	}
+	if s.uploads[u.id] == u {
+		delete(s.uploads, u.id)
+	}
+	if u.end.file != nil {
+		u.end.file.Close() // what counts was synced
+	}
+}

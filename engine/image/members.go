@@ -1,0 +1,46 @@
+package image
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// IsBehind reports whether an engine lacks layers that a voter has. Such an engine must not get a vote yet: it could
+// form a majority that has the row of an image, but not its layers.
+func (s *Service) IsBehind(ctx context.Context, engine string) bool {
+	layers := layersOf(s.View().Images()...)
+	if len(layers) == 0 {
+		return false
+	}
+	its := func(all reports) reports { return all.where(func(r report) bool { return r.ID == engine }) }
+	all := s.survey(ctx, layers, func(all reports) bool {
+		answered := all.where(func(r report) bool { return r.answered })
+		return len(its(answered)) > 0 && len(answered.voters()) >= majority(len(all.voters()))
+	})
+	lacking := its(all).missing(layers)
+	return len(all.voters().missing(lacking)) < len(lacking)
+}
+
+// MayLeave returns an error if an engine has layers that a majority of the other voters might lack. An engine that
+// doesn't answer may always leave, as keeping it would save nothing.
+func (s *Service) MayLeave(ctx context.Context, engine string) error {
+	images := s.View().Images()
+	if len(images) == 0 || !slices.ContainsFunc(s.Engines(), func(e Engine) bool { return e.ID == engine }) {
+		return nil
+	}
+	all := s.survey(ctx, layersOf(images...), nil)
+	others := all.voters().where(func(r report) bool { return r.ID != engine })
+	needed := len(others) - majority(len(others)) + 1
+	for _, image := range images {
+		for _, l := range image.Layers {
+			hasIt := slices.ContainsFunc(all.holders(l.DiffId), func(r report) bool { return r.ID == engine })
+			if hasIt && len(others.holders(l.DiffId)) < needed {
+				return fmt.Errorf("too few other engines have image %s of stack %q yet: try again once "+
+					"`orch image ls` shows their copies; if they don't appear, see `orch cluster doctor`",
+					short(image.Id), image.Stack)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package image
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/image/layerfile"
+	"orch/engine/security/ca"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+const (
+	// maxFetches is how many layers an engine sends to workers at once. Each takes about 2 MiB of memory.
+	maxFetches = 16
+	// turnTimeout is how long a worker waits for its turn before it is told to try again.
+	turnTimeout = 20 * time.Second
+)
+
+// DescribeImage implements apiconnect.ImageServiceHandler.
+func (s *Service) DescribeImage(
+	ctx context.Context, r *connect.Request[api.DescribeImageRequest],
+) (*connect.Response[api.DescribeImageResponse], error) {
+	v, node, ref := s.View(), ca.From(ctx).ID, r.Msg.GetImage()
+	image := v.Image(ref.GetStack(), ref.GetId())
+	switch {
+	case !isEngine(v, node) && !slices.Contains(imagesFor(v, node), image):
+		return nil, s.refuse(connect.CodePermissionDenied,
+			"node %s has no task that needs image %s", s.name(node), short(ref.GetId()))
+	case image == nil:
+		return nil, s.refuse(connect.CodeNotFound, "stack %q has no image %s", ref.GetStack(), short(ref.GetId()))
+	}
+	return connect.NewResponse(&api.DescribeImageResponse{Image: image}), nil
+}
+
+// FetchLayer implements apiconnect.ImageServiceHandler.
+func (s *Service) FetchLayer(
+	ctx context.Context, r *connect.Request[api.FetchLayerRequest], stream *connect.ServerStream[api.LayerChunk],
+) error {
+	id := r.Msg.DiffId
+	if v, node := s.View(), ca.From(ctx).ID; !isEngine(v, node) {
+		if findLayer(imagesFor(v, node), id) == nil {
+			return s.refuse(connect.CodePermissionDenied,
+				"node %s has no task that needs layer %s", s.name(node), short(id))
+		}
+		if err := s.takeTurn(ctx); err != nil {
+			return s.coded(err)
+		}
+		defer func() { <-s.turns }()
+	}
+	err := s.Files.Read(id, r.Msg.Offset, func(frame []byte) error { return stream.Send(&api.LayerChunk{Frame: frame}) })
+	if errors.Is(err, layerfile.ErrMissing) || errors.Is(err, layerfile.ErrDamaged) {
+		s.noteUnreadable(err)
+		s.Wake()
+	}
+	return s.coded(err)
+}
+
+func (s *Service) takeTurn(ctx context.Context) error {
+	s.turnsOnce.Do(func() { s.turns = make(chan struct{}, maxFetches) })
+	select {
+	case s.turns <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(turnTimeout):
+		return errors.New("too many nodes are fetching layers: try again")
+	}
+}
+
+// refuse returns an error that follows from the view. A follower may not have the row or the task yet, so only the
+// leader's refusal is final.
+func (s *Service) refuse(code connect.Code, format string, args ...any) error {
+	err := fmt.Errorf(format, args...)
+	if !s.Leads() {
+		code, err = connect.CodeUnavailable, fmt.Errorf("%w, as far as engine %s knows: try again", err, s.name(s.ID))
+	}
+	return connect.NewError(code, err)
+}
+
+func isEngine(v state.View, node string) bool { return v.Node(node).GetRole() == api.RoleEngine }
+
+// imagesFor returns the images that a worker may fetch: those of the services that it has tasks of, in any kept
+// release, so that it can prefetch the next one.
+func imagesFor(v state.View, node string) (images []*api.Image) {
+	seen, seenServices := map[*api.Image]bool{nil: true}, map[string]bool{}
+	for _, t := range v.TasksOn(node) {
+		stack, name := spec.SplitServiceID(t.ServiceId)
+		add := func(task *api.TaskSpec) {
+			for _, stored := range spec.StoredImages(task) {
+				if image := v.Image(stack, stored.Id); !seen[image] {
+					seen[image], images = true, append(images, image)
+				}
+			}
+		}
+		add(v.Version(t.ServiceId, t.Version).GetTask())
+		if seenServices[t.ServiceId] {
+			continue
+		}
+		seenServices[t.ServiceId] = true
+		add(v.Service(t.ServiceId).GetSpec().GetTask())
+		for _, r := range v.Releases(stack) {
+			for _, svc := range r.GetSpec().GetServices() {
+				if svc.Name == name {
+					add(svc.Task)
+				}
+			}
+		}
+	}
+	return images
+}
+
+// findLayer returns a layer of one of the images, or nil.
+func findLayer(images []*api.Image, id string) *api.Layer {
+	for _, image := range images {
+		if i := slices.IndexFunc(image.Layers, func(l *api.Layer) bool { return l.DiffId == id }); i >= 0 {
+			return image.Layers[i]
+		}
+	}
+	return nil
+}

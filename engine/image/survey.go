@@ -1,0 +1,157 @@
+package image
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/image/layerfile"
+)
+
+const (
+	// surveyTimeout is how long an engine may take to say which layers it has.
+	surveyTimeout = 5 * time.Second
+	// surveyGrace is how long a survey that has enough answers still waits for the others.
+	surveyGrace = 100 * time.Millisecond
+)
+
+// report is what an engine has of the layers that it was asked for.
+type report struct {
+	Engine
+	answered bool
+	held     map[string]*api.Layer
+	room     uint64
+}
+
+// lacks returns those of the layers that the engine doesn't have.
+func (r report) lacks(layers []*api.Layer) []*api.Layer {
+	return slices.DeleteFunc(slices.Clone(layers), func(l *api.Layer) bool { return r.held[l.DiffId] != nil })
+}
+
+// reports has a report for each engine.
+type reports []report
+
+func (all reports) where(is func(report) bool) reports {
+	return slices.DeleteFunc(slices.Clone(all), func(r report) bool { return !is(r) })
+}
+
+func (all reports) voters() reports { return all.where(func(r report) bool { return r.Voter }) }
+
+func (all reports) holders(id string) reports {
+	return all.where(func(r report) bool { return r.held[id] != nil })
+}
+
+// missing returns those of the layers that no engine has reported.
+func (all reports) missing(layers []*api.Layer) []*api.Layer {
+	for _, r := range all {
+		layers = r.lacks(layers)
+	}
+	return layers
+}
+
+// majority returns how many of the voters are a majority.
+func majority(voters int) int { return voters/2 + 1 }
+
+// survey asks all engines which of the layers they have. It stops waiting for slow ones once isEnough, which may be
+// nil, accepts the answers so far.
+func (s *Service) survey(ctx context.Context, layers []*api.Layer, isEnough func(reports) bool) reports {
+	var work sync.WaitGroup
+	defer work.Wait()
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	engines, ids := s.Engines(), diffIDs(layers)
+	all, answers := make(reports, len(engines)), make(chan report, len(engines))
+	for i, e := range engines {
+		all[i].Engine = e
+		work.Go(func() { answers <- s.check(ctx, e, ids) })
+	}
+	var grace <-chan time.Time
+	for range engines {
+		select {
+		case r := <-answers:
+			all[slices.Index(engines, r.Engine)] = r
+		case <-grace:
+			return all
+		}
+		if grace == nil && isEnough != nil && isEnough(all) {
+			grace = time.After(surveyGrace)
+		}
+	}
+	return all
+}
+
+// locate is a survey that is over once each of the layers was found.
+func (s *Service) locate(ctx context.Context, layers []*api.Layer) reports {
+	return s.survey(ctx, layers, func(all reports) bool { return len(all.missing(layers)) == 0 })
+}
+
+func (s *Service) check(ctx context.Context, e Engine, ids []string) report {
+	call := s.CheckLayers
+	if e.ID != s.ID {
+		call = s.Client(e.Address).CheckLayers
+	}
+	out, err := call(ctx, connect.NewRequest(&api.CheckLayersRequest{DiffIds: ids}))
+	if err != nil {
+		s.Logger.Debug("an engine doesn't say which layers it has", "node", e.ID, "error", err)
+		return report{Engine: e}
+	}
+	r := report{Engine: e, answered: true, held: map[string]*api.Layer{}, room: out.Msg.Room}
+	for _, l := range out.Msg.Held {
+		r.held[l.DiffId] = l
+	}
+	return r
+}
+
+// CheckLayers implements apiconnect.ImageServiceHandler.
+func (s *Service) CheckLayers(
+	_ context.Context, r *connect.Request[api.CheckLayersRequest],
+) (*connect.Response[api.CheckLayersResponse], error) {
+	room, err := s.Files.Room()
+	if err != nil {
+		return nil, s.coded(err)
+	}
+	out := &api.CheckLayersResponse{Room: room}
+	for _, id := range r.Msg.DiffIds {
+		switch info, err := s.Files.Stat(id); {
+		case err == nil:
+			out.Held = append(out.Held, &api.Layer{DiffId: id, Size: info.Size, Stored: info.Stored})
+		case errors.Is(err, layerfile.ErrInvalid):
+			return nil, s.coded(err)
+		default:
+			s.noteUnreadable(err)
+		}
+	}
+	return connect.NewResponse(out), nil
+}
+
+// noteUnreadable logs why a layer can't be read, unless it is simply missing, and starts the repair of a damaged one.
+func (s *Service) noteUnreadable(err error) {
+	if errors.Is(err, layerfile.ErrDamaged) {
+		s.Wake()
+	}
+	if !errors.Is(err, layerfile.ErrMissing) {
+		s.Logger.Warn("cannot read a layer of an image", "error", err)
+	}
+}
+
+// Holders returns the ids of the engines that have all layers of each image, in order. Engines that don't answer are
+// left out.
+func (s *Service) Holders(ctx context.Context, images []*api.Image) [][]string {
+	if len(images) == 0 {
+		return nil
+	}
+	all, holders := s.survey(ctx, layersOf(images...), nil), make([][]string, len(images))
+	for i, image := range images {
+		for _, r := range all {
+			if r.answered && len(r.lacks(image.GetLayers())) == 0 {
+				holders[i] = append(holders[i], r.ID)
+			}
+		}
+	}
+	return holders
+}

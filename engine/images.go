@@ -1,0 +1,80 @@
+package engine
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/api/apiconnect"
+	"orch/engine/image"
+	"orch/engine/image/layerfile"
+	"orch/engine/membership/datadir"
+	"orch/engine/membership/quorum"
+	"orch/engine/security/ca"
+)
+
+// bulkTimeout is how long a connection that carries layers may be silent, and the time limit for the answer to a ping.
+const bulkTimeout = 5 * time.Second
+
+// openImages creates the image store. Layers travel on connections of their own, so that forwarded requests never wait
+// behind them.
+func (e *Engine) openImages() {
+	e.bulk = &http.Transport{
+		IdleConnTimeout: 30 * time.Second, DisableCompression: true,
+		TLSClientConfig: e.cfg.Wallet.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true,
+		DialContext: (&net.Dialer{Timeout: handshakeWithin}).DialContext, TLSHandshakeTimeout: handshakeWithin,
+		HTTP2: &http.HTTP2Config{SendPingTimeout: bulkTimeout, PingTimeout: bulkTimeout},
+	}
+	dir := e.cfg.Folder.Dir
+	e.images = &image.Service{
+		ID: e.id, View: e.store.View, Leads: e.serving.Load, Logger: e.cfg.Logger,
+		Files: &layerfile.Store{
+			Dir: filepath.Join(dir, datadir.Layers), Room: func() (uint64, error) { return layerfile.DiskRoom(dir) },
+		},
+		Engines: func() (all []image.Engine) {
+			for _, m := range e.store.Members() {
+				all = append(all, image.Engine(m))
+			}
+			return all
+		},
+		Client: func(address string) apiconnect.ImageServiceClient {
+			return apiconnect.NewImageServiceClient(&http.Client{Transport: e.bulk}, "https://"+address, connect.WithGRPC())
+		},
+		IsCurrent: func() bool {
+			leader, _ := e.store.Leader()
+			return leader != "" && e.store.Replayed() && e.store.View().Node(e.id) != nil
+		},
+		Ask: func(ctx context.Context, node string, query *api.Ask) (*api.Answer, error) {
+			e.dispatcher.Connected(ctx, node) // if not, Ask returns the error
+			return e.dispatcher.Ask(ctx, node, query)
+		},
+	}
+}
+
+// announcedWithImages returns the engines' announcements, and marks those that must copy layers before they may vote.
+func (e *Engine) announcedWithImages(ctx context.Context) map[string]quorum.Announcement {
+	behind := map[string]bool{}
+	for _, s := range e.servers() {
+		behind[s.ID] = !s.Voter && (!e.announcements.fresh(s.ID) || e.images.IsBehind(ctx, s.ID))
+	}
+	announced := e.announcements.forQuorum()
+	for id, a := range announced {
+		a.LacksImages = behind[id]
+		announced[id] = a
+	}
+	return announced
+}
+
+// mayLeaveWithImages is MayLeave for an engine that leaves of its own accord, and so can wait for its layers to be
+// copied.
+func (e *Engine) mayLeaveWithImages(node string) error {
+	if err := e.MayLeave(node); err != nil {
+		return err
+	}
+	return e.images.MayLeave(context.Background(), node)
+}
