@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -115,7 +116,11 @@ func (d docker) build(
 	cmd = d.command(ctx, buildArgs(in, platform, []string{tag, temporary}, noCache, help)...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Env, env...), term.Raw(d.log), term.Raw(d.log)
 	if err := cmd.Run(); err != nil {
-		return "", nil, fmt.Errorf("`docker build` failed for %s (%w); its error is above", platform, err)
+		err = fmt.Errorf("`docker build` failed for %s (%w); its error is above", platform, err)
+		if arch := architecture(platform); d.host == "" && arch != runtime.GOARCH {
+			err = fmt.Errorf("%w\nIf this machine can't build for %s, pass --builder %[2]s=ssh://HOST", err, arch)
+		}
+		return "", nil, err
 	}
 	release = func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), untagTimeout)
