@@ -18,6 +18,7 @@ import (
 	"orch/agent/docker"
 	"orch/agent/engines"
 	"orch/agent/health"
+	"orch/agent/image"
 	"orch/agent/process"
 	"orch/agent/session"
 	"orch/agent/tunnel"
@@ -56,6 +57,7 @@ type Agent struct {
 	engines   *engines.Set
 	worker    *worker.Worker
 	docker    *docker.Runtime
+	images    *image.Background
 	process   *process.Runtime
 	volumes   *volume.Keeper
 	transfers *transfer.Node
@@ -78,7 +80,7 @@ func New(cfg Config) (*Agent, error) {
 		NodeID: cfg.NodeID, Name: cfg.Name, Cluster: cfg.Cluster, Dir: cfg.Dir, Address: cfg.Address, Peers: cfg.Peers,
 		RemoteDocker: !docker.Local(), Changed: a.stale.Set, Logger: cfg.Logger,
 	})
-	own := docker.Config{Cluster: cfg.Cluster, Node: cfg.Name, Logger: cfg.Logger}
+	own := docker.Config{Cluster: cfg.Cluster, Node: cfg.Name, Engines: a.engines, Logger: cfg.Logger}
 	if n := a.plane.Networks(); n != nil {
 		own.Plane = n
 	}
@@ -86,6 +88,9 @@ func New(cfg Config) (*Agent, error) {
 	if a.docker, err = docker.New(own); err != nil {
 		return nil, err
 	}
+	a.images = image.NewBackground(image.BackgroundConfig{
+		Engines: a.engines, Runtime: a.docker, Dir: cfg.Dir, Logger: cfg.Logger,
+	})
 	a.process, err = process.New(process.Config{
 		Cluster: cfg.Cluster, Dir: filepath.Join(cfg.Dir, "process"), Logger: cfg.Logger,
 	})
@@ -122,6 +127,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	work.Go(func() { a.volumes.Run(ctx) })
 	work.Go(func() { a.transfers.Run(ctx) })
 	work.Go(func() { a.plane.ServeBulk(ctx, a.transfers.Serve) })
+	work.Go(func() { a.images.Run(ctx) })
 	work.Go(func() { a.tunnels.Run(ctx) })
 	known := make(chan struct{})
 	work.Go(func() { a.askRuntimes(ctx, known) })

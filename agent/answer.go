@@ -19,6 +19,16 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 		return &api.Answer{Findings: a.plane.Check(ctx, k.Check)}
 	case *api.Ask_Image:
 		return &api.Answer{Image: a.docker.Resolve(ctx, k.Image)}
+	case *api.Ask_Prefetch:
+		if err := a.images.Prefetch(k.Prefetch); err != nil {
+			return &api.Answer{Error: err.Error()}
+		}
+		return &api.Answer{}
+	case *api.Ask_Supply:
+		if err := a.images.Supply(ctx, k.Supply); err != nil {
+			return &api.Answer{Error: err.Error()}
+		}
+		return &api.Answer{}
 	case *api.Ask_Volumes:
 		answer, err := a.volumes.Answer(ctx, k.Volumes)
 		if err != nil {

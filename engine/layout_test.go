@@ -188,8 +188,10 @@ var may = map[string][]string{
 		"engine/api", "agent/task", "agent/taskfiles", "agent/locks", "agent/proctree", "agent/taskcopy",
 		"agent/engines", "agent/image",
 	},
-	"agent/engines":   {"engine/api", "engine/api/apiconnect"},
-	"agent/image":     {"engine/api", "engine/api/layerchunk", "agent/engines", "agent/locks", "internal/imagearchive"},
+	"agent/engines": {"engine/api", "engine/api/apiconnect"},
+	"agent/image": {
+		"engine/api", "engine/api/layerchunk", "agent/engines", "agent/locks", "agent/task", "internal/imagearchive",
+	},
 	"agent/health":    {"engine/api"},
 	"agent/locks":     {},
 	"agent/logfile":   {"agent/task"},

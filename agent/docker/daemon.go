@@ -28,6 +28,9 @@ type traits struct {
 	unrouted bool // this host has no route to the default bridge
 	// elsewhere is set if the daemon's data folder isn't on this host, as orch sees it.
 	elsewhere bool
+
+	containerd bool   // it keeps images in the containerd store
+	platform   string // see platformOf
 }
 
 // traitsOf reads the responses to /version and /info; daemon_test.go names the sources.
@@ -38,7 +41,17 @@ func traitsOf(v types.Version, info system.Info) traits {
 		podman:   slices.ContainsFunc(v.Components, isPodman),
 		desktop:  strings.HasPrefix(info.OperatingSystem, "Docker Desktop"),
 		rootless: has("rootless"), remapped: has("rootless") || has("userns"), selinux: has("selinux"),
+		containerd: slices.Contains(info.DriverStatus, [2]string{"driver-type", "io.containerd.snapshotter.v1"}),
+		platform:   platformOf(v),
 	}
+}
+
+// platformOf returns the platform of a daemon's containers, such as linux/arm64, or "" if it doesn't say.
+func platformOf(v types.Version) string {
+	if v.Os == "" || v.Arch == "" {
+		return ""
+	}
+	return v.Os + "/" + v.Arch
 }
 
 const podmanEngine = "Podman Engine"

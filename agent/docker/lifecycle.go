@@ -63,12 +63,18 @@ func (r *Runtime) start(ctx context.Context, t *task.Task) (task.Observed, error
 // create returns the id of the task's new container, or the container's name if it
 // exists already.
 func (r *Runtime) create(ctx context.Context, t *task.Task) (string, error) {
-	id, err := r.tryCreate(ctx, t)
+	named, err := r.withImageName(ctx, t)
+	if err != nil {
+		return "", err
+	}
+	id, err := r.tryCreate(ctx, named)
 	if err != nil && absent(err) {
 		// A cached image or network has been removed.
-		r.forgetImage(t.Spec.Image)
 		r.forgetNetworks()
-		id, err = r.tryCreate(ctx, t)
+		if err := r.restoreImage(ctx, t); err != nil {
+			return "", err
+		}
+		id, err = r.tryCreate(ctx, named)
 	}
 	return id, err
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/client"
 
+	"orch/agent/engines"
+	"orch/agent/image"
 	"orch/agent/locks"
 	"orch/agent/task"
 	"orch/agent/taskfiles"
@@ -29,6 +31,7 @@ type Config struct {
 	Node       string       // name of this node, used as a label; may be empty
 	Host       string       // such as "unix:///var/run/docker.sock"; empty: $DOCKER_HOST, else that
 	SecretsDir string       // on tmpfs; empty: /run/orch/CLUSTER, else under /dev/shm
+	Engines    *engines.Set // where the images that the cluster stores come from; nil: nowhere
 	Logger     *slog.Logger // nil: slog.Default()
 	// Plane, if set, connects networks across hosts and resolves the names of
 	// services. Otherwise networks are local to this host, and Docker resolves names.
@@ -48,6 +51,7 @@ type Plane interface {
 type Runtime struct {
 	cfg    Config
 	docker *client.Client
+	loader *image.Loader
 	files  *taskfiles.Dir
 	log    *slog.Logger
 	// busy is by "image NAME", "network STACK/NAME", "volume STACK/NAME", "writer NAME", "task ID" and subnetsLock.
@@ -86,10 +90,12 @@ func New(cfg Config) (*Runtime, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
-	return &Runtime{
+	r := &Runtime{
 		cfg: cfg, docker: c, files: files, log: cfg.Logger, starts: newTurns(),
 		images: map[string]declared{}, networks: map[string]knownNetwork{}, using: map[string]int{},
-	}, nil
+	}
+	r.loader = image.NewLoader(image.Config{Engines: cfg.Engines, Docker: &imageStore{r: r}, Logger: cfg.Logger})
+	return r, nil
 }
 
 // Local reports whether a Runtime's default daemon is on this host.
@@ -136,6 +142,7 @@ func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
 	}
 	f := &api.RuntimeFacts{
 		Name: api.RuntimeDocker, Version: versionOf(v), Guests: guests, Networks: r.foreignNetworks(ctx),
+		Platform: platformOf(v),
 	}
 	is, err := r.traits(ctx, traitsMaxAge)
 	if err != nil {
@@ -148,12 +155,15 @@ func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
 	return f
 }
 
-// Prepare pulls the image of t, and creates its networks, volumes and files.
+// Prepare pulls or loads the image of t, and creates its networks, volumes and files.
 func (r *Runtime) Prepare(ctx context.Context, t *task.Task, progress func(string)) error {
 	if progress == nil {
 		progress = func(string) {}
 	}
-	err := r.ensureImage(ctx, t.Spec.Image, t.Spec.Pull, progress)
+	named, err := r.withImageName(ctx, t)
+	if err == nil {
+		err = r.provideImage(ctx, t, progress)
+	}
 	if err == nil {
 		_, err = r.ensureNetworks(ctx, t)
 	}
@@ -161,7 +171,7 @@ func (r *Runtime) Prepare(ctx context.Context, t *task.Task, progress func(strin
 		_, err = r.ensureVolumes(ctx, t)
 	}
 	if err == nil {
-		_, err = r.writeFiles(r.withResolver(t))
+		_, err = r.writeFiles(r.withResolver(named))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot prepare task %q: %w", t.ID, r.orShutdown(ctx, err))

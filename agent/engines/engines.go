@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -35,8 +36,10 @@ const (
 	callTimeout = 10 * time.Second
 	// idleTimeout is short, so that connections don't outlive the certificate that they were opened with.
 	idleTimeout = 5 * time.Second
-	// maxMessage is the size of the largest response in bytes.
-	maxMessage = 16 << 20
+	// responseSize bounds a response, in bytes.
+	responseSize = 16 << 20
+	// window is how many bytes of a layer may wait for Docker.
+	window = 2 << 20
 )
 
 // New returns a Set with connections of its own, so that layers never delay the heartbeats of a session.
@@ -45,16 +48,50 @@ func New(config *tls.Config, addresses func() []string) *Set {
 		TLSClientConfig: config.Clone(), ForceAttemptHTTP2: true, IdleConnTimeout: idleTimeout,
 		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSHandshakeTimeout: callTimeout,
 		// When an engine's host dies, nothing else closes the connection.
-		HTTP2: &http.HTTP2Config{SendPingTimeout: idleTimeout, PingTimeout: callTimeout},
+		HTTP2: &http.HTTP2Config{SendPingTimeout: idleTimeout, PingTimeout: callTimeout, MaxReceiveBufferPerStream: window},
 	}
 	return &Set{HTTP: &http.Client{Transport: transport}, Addresses: addresses}
 }
 
 // At returns the client for the engine at host:port.
-func (s *Set) At(address string) Client {
+func (s *Set) At(address string) Client { return newClient(s.HTTP, address) }
+
+// Watched is like At, but calls heard whenever a part of a response is read. On a slow link, that shows progress long
+// before a message is complete.
+func (s *Set) Watched(address string, heard func()) Client {
+	return newClient(watched{s.HTTP, heard}, address)
+}
+
+type watched struct {
+	client *http.Client
+	heard  func()
+}
+
+func (w watched) Do(r *http.Request) (*http.Response, error) {
+	response, err := w.client.Do(r)
+	if err == nil {
+		response.Body = watchedBody{response.Body, w.heard}
+	}
+	return response, err
+}
+
+type watchedBody struct {
+	io.ReadCloser
+	heard func()
+}
+
+func (b watchedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if n > 0 {
+		b.heard()
+	}
+	return n, err
+}
+
+func newClient(client connect.HTTPClient, address string) Client {
 	// Layers are compressed already.
-	return apiconnect.NewImageServiceClient(s.HTTP, "https://"+address,
-		connect.WithGRPC(), connect.WithAcceptCompression("gzip", nil, nil), connect.WithReadMaxBytes(maxMessage))
+	return apiconnect.NewImageServiceClient(client, "https://"+address,
+		connect.WithGRPC(), connect.WithAcceptCompression("gzip", nil, nil), connect.WithReadMaxBytes(responseSize))
 }
 
 // Shuffled returns the engines' addresses in a random order, which spreads the nodes over them.

@@ -1,4 +1,6 @@
-// Package image moves the images that the cluster stores between the engines and this node's Docker.
+// Package image moves the images that the cluster stores between the engines and this node's Docker. A Loader streams
+// an image from any engine into Docker, and Background prefetches images and supplies layers that engines have lost.
+// All methods may be called concurrently.
 package image
 
 import "strings"

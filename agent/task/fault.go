@@ -43,12 +43,22 @@ var hostErrnos = []error{
 	syscall.EADDRINUSE,
 }
 
+// OfHost marks an error as a HostFault, whatever its text.
+func OfHost(err error) error { return hostError{err} }
+
+type hostError struct{ error }
+
+func (e hostError) Unwrap() error { return e.error }
+
 // HostFault reports whether err, from the start of a task, is the host's fault and
 // not the task's. Errors of daemons are recognized by their text, as they have no
 // other type.
 func HostFault(err error) bool {
 	if err == nil {
 		return false
+	}
+	if errors.As(err, new(hostError)) {
+		return true
 	}
 	for _, errno := range hostErrnos {
 		if errors.Is(err, errno) {

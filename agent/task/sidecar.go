@@ -41,7 +41,8 @@ func Holder(s *api.TaskSpec) *api.Sidecar {
 		return nil
 	}
 	h := &api.TaskSpec{
-		Runtime: s.Runtime, Image: s.Image, Pull: s.Pull, Entrypoint: []string{HoldPath}, StopSignal: "SIGKILL",
+		Runtime: s.Runtime, Image: s.Image, Images: s.Images, Pull: s.Pull,
+		Entrypoint: []string{HoldPath}, StopSignal: "SIGKILL",
 		Hostname: s.Hostname, HostPorts: s.HostPorts, ExtraHosts: s.ExtraHosts, Sysctls: map[string]string{},
 		Health: &api.HealthCheck{Type: api.HealthNone}, // that of the image is for its own program
 	}
