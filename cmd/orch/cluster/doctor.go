@@ -23,9 +23,9 @@ func clusterDoctor() *cobra.Command {
 	return &cobra.Command{
 		Use: "doctor", Short: "Find problems in the cluster and suggest fixes", Args: cli.Exactly(),
 		Long: `Check engines, nodes, runtimes, ports, networks, certificates, volumes,
-releases, services, routes and webhooks, and print each problem with the next
-step. Exits with 1 if there are any, which is always the case while a service
-has no ready task, or the cluster can't accept changes.
+images, releases, services, routes and webhooks, and print each problem with the
+next step. Exits with 1 if there are any, which is always the case while a
+service has no ready task, or the cluster can't accept changes.
 
 ` + "`orch network check`" + ` shows each connection between nodes, and ` + "`orch route check`" + `
 how clients reach hostnames.`,
@@ -64,6 +64,7 @@ type clusterStatus struct {
 	webhooks []*api.Webhook
 	network  []*api.Finding
 	volumes  []*api.VolumeStatus // with their rows
+	images   []*api.ListedImage
 	// failedReleases has the newest release of the stacks in which that has failed.
 	failedReleases map[string]*api.Release
 	// undrained has the tasks of the drained nodes that have volumes.
@@ -113,10 +114,13 @@ func (p *clusterStatus) fetch(cmd *cobra.Command, client clients.Cluster) error 
 	}
 	slices.SortFunc(p.nodes, func(a, b *api.Node) int { return cli.CompareIDs(a.Name, b.Name) })
 	if p.info.Leader != "" && !p.isStalled() { // only the leader can ask nodes
-		p.network, p.networkError = checkNetworks(ctx, client, sample(p.nodes))
-		return p.fetchVolumes(ctx, client)
+		calls.Go(func() error { return p.fetchImages(ctx, client) })
+		calls.Go(func() error {
+			p.network, p.networkError = checkNetworks(ctx, client, sample(p.nodes))
+			return p.fetchVolumes(ctx, client)
+		})
 	}
-	return nil
+	return calls.Wait()
 }
 
 // examine returns all problems, those of the cluster first.
@@ -153,6 +157,7 @@ func (p *clusterStatus) examine() (all []finding) {
 		add("nodes", "they run different versions of orch: "+text[2:], "`orch upgrade`")
 	}
 	p.examineVolumes(add)
+	p.examineImages(add)
 	for _, s := range p.stacks {
 		p.examineStack(s, add)
 	}

@@ -47,7 +47,7 @@ const roleTimeout = 60 * time.Second
 func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role string) error {
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 	defer cancel()
-	why := ""
+	why, state := "", ""
 	err := cli.WaitUntil(ctx, 50*time.Millisecond, func() bool {
 		r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
 		if err != nil {
@@ -57,7 +57,7 @@ func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role 
 		if why = r.Header().Get(api.StaleHeader); why != "" { // a stale response may predate the change
 			return false
 		}
-		state := ""
+		state = ""
 		for _, e := range r.Msg.Engines {
 			if e.NodeId == n.Id {
 				state, why = e.State, e.Reason
@@ -68,6 +68,9 @@ func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role 
 		}
 		return state == ""
 	})
+	if err != nil && role == api.RoleEngine && state == api.EngineJoining {
+		why += "; it keeps trying, and `orch cluster info` shows when it votes"
+	}
 	if err != nil {
 		return fmt.Errorf("node %q did not take on its new role: %s", n.Name, why)
 	}
