@@ -43,7 +43,8 @@ func (e *Engine) openImages() {
 			return all
 		},
 		Client: func(address string) apiconnect.ImageServiceClient {
-			return apiconnect.NewImageServiceClient(&http.Client{Transport: e.bulk}, "https://"+address, connect.WithGRPC())
+			client := &http.Client{Transport: e.bulk}
+			return apiconnect.NewImageServiceClient(client, "https://"+address, connect.WithGRPC())
 		},
 		IsCurrent: func() bool {
 			leader, _ := e.store.Leader()

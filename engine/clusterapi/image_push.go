@@ -72,7 +72,8 @@ func (s *Server) PushLayer(
 
 // CommitImage stores the row of an image, once a majority of the engines has synced its layers.
 func (s *Server) CommitImage(
-	ctx context.Context, r *connect.Request[api.CommitImageRequest], stream *connect.ServerStream[api.CommitImageResponse],
+	ctx context.Context, r *connect.Request[api.CommitImageRequest],
+	stream *connect.ServerStream[api.CommitImageResponse],
 ) error {
 	if err := s.mayPush(ctx, r.Msg.Stack); err != nil {
 		return err

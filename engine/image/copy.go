@@ -18,7 +18,8 @@ const chunkTimeout = time.Minute
 
 // SyncLayers implements apiconnect.ImageServiceHandler.
 func (s *Service) SyncLayers(
-	ctx context.Context, r *connect.Request[api.SyncLayersRequest], stream *connect.ServerStream[api.SyncLayersResponse],
+	ctx context.Context, r *connect.Request[api.SyncLayersRequest],
+	stream *connect.ServerStream[api.SyncLayersResponse],
 ) error {
 	return s.coded(s.sync(ctx, r.Msg.Layers, func(fetched uint64) {
 		_ = stream.Send(&api.SyncLayersResponse{Fetched: fetched}) // if the caller is gone, ctx ends

@@ -110,7 +110,8 @@ func (k *keeper) scrub(ctx context.Context, layers []*api.Layer, now time.Time) 
 			k.scrubbed[l.DiffId] = now
 		} else if now.Sub(last) >= scrubEvery {
 			k.scrubbed[l.DiffId] = now
-			if err := k.Files.Read(l.DiffId, 0, func([]byte) error { return ctx.Err() }); err != nil && ctx.Err() == nil {
+			err := k.Files.Read(l.DiffId, 0, func([]byte) error { return ctx.Err() })
+			if err != nil && ctx.Err() == nil {
 				k.noteUnreadable(err)
 			}
 			return

@@ -19,8 +19,8 @@ import (
 	"orch/internal/imagearchive"
 )
 
-// Engines have syncTimeout to copy an image, and a second for each slowestLink bytes. That ends the wait for a disk that
-// hangs; a broken connection is noticed much sooner.
+// Engines have syncTimeout to copy an image, and a second for each slowestLink bytes. That ends the wait for a disk
+// that hangs; a broken connection is noticed much sooner.
 const syncTimeout, slowestLink = 2 * time.Minute, 64 << 10
 
 // Upload is the engine's end of PushLayer and SupplyLayer.

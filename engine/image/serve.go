@@ -54,7 +54,9 @@ func (s *Service) FetchLayer(
 		}
 		defer func() { <-s.turns }()
 	}
-	err := s.Files.Read(id, r.Msg.Offset, func(frame []byte) error { return stream.Send(&api.LayerChunk{Frame: frame}) })
+	err := s.Files.Read(id, r.Msg.Offset, func(frame []byte) error {
+		return stream.Send(&api.LayerChunk{Frame: frame})
+	})
 	if errors.Is(err, layerfile.ErrMissing) || errors.Is(err, layerfile.ErrDamaged) {
 		s.noteUnreadable(err)
 		s.Wake()

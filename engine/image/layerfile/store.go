@@ -147,7 +147,9 @@ var released = time.Unix(0, 0)
 
 // Release records that the pushes that touched a layer up to a time are over.
 func (s *Store) Release(id string, upTo time.Time) error {
-	return s.setTime(id, released, func(touched time.Time) bool { return touched.After(released) && !touched.After(upTo) })
+	return s.setTime(id, released, func(touched time.Time) bool {
+		return touched.After(released) && !touched.After(upTo)
+	})
 }
 
 func (s *Store) setTime(id string, to time.Time, isDue func(touched time.Time) bool) error {

@@ -33,6 +33,8 @@ func TestNext(t *testing.T) {
 	b := rejoining["b"]
 	b.Rejoining = true
 	rejoining["b"] = b
+	copying := heard("a", "b")
+	copying["b"] = quorum.Announcement{At: now, Address: "b:1", Applied: 1000, LacksImages: true}
 	behind := heard("a", "b")
 	behind["b"] = quorum.Announcement{At: now, Address: "b:1", Applied: 10}
 	moved := heard("a", "b")
@@ -57,6 +59,7 @@ func TestNext(t *testing.T) {
 		},
 		"and not before": {both, joining, behind, nil},
 		"nor with a new log that doesn't reach its removal": {both, joining, rejoining, nil},
+		"nor without the layers of images":                  {both, joining, copying, nil},
 		"a demoted one goes": {
 			[]*api.Node{engine("a"), agent("b")}, []quorum.Server{voter("a"), voter("b")},
 			heard("a", "b"), &quorum.Step{Action: quorum.Remove, ID: "b"},
