@@ -220,7 +220,8 @@ func (c *call) buildSecrets() []*api.BuildSecret {
 			c.errorf("secrets", "secret %q needs from_env or from_file: a build runs on your machine, and can't "+
 				"read the cluster's secrets", given[id].name)
 		}
-		all = append(all, &api.BuildSecret{Id: id, Env: source.GetEnv(), File: source.GetFile()})
+		file := c.secretFile(given[id].at.Filename(), source.GetFile())
+		all = append(all, &api.BuildSecret{Id: id, Env: source.GetEnv(), File: file})
 	}
 	return all
 }

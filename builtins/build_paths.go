@@ -85,6 +85,14 @@ func (c *call) locate(b *api.BuildSpec, from string) {
 	b.Context = path.Join(b.Within, context)
 }
 
+// secretFile returns the file of a secret that the file from declares. Those of a Compose file start in its folder.
+func (c *call) secretFile(from, file string) string {
+	if file == "" || path.IsAbs(file) || !c.run.Composed[from] {
+		return file
+	}
+	return c.fromPlaybook(path.Join(path.Dir(from), file))
+}
+
 // fromPlaybook converts a path from the root to one from the folder of the root playbook.
 func (c *call) fromPlaybook(p string) string {
 	rel, err := filepath.Rel(path.Dir(c.run.Root), p)

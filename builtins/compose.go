@@ -36,6 +36,9 @@ stack("shop", services = [web, shop.db])`,
 			switch v := v.(type) {
 			case *Service:
 				members[name] = v
+				if name == "build_service" && v.spec.Name == "build" { // the playbook can't hide the builtin
+					members["build"] = v
+				}
 			case *starlark.List: // with None for those whose profile is off
 				if name == "services" || name == "jobs" {
 					members[name] = withoutNone(v)

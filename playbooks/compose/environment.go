@@ -35,24 +35,8 @@ func (im *importer) setEnv(s *service, p pair) {
 	}
 	var value node
 	var comments []string
-	if p.value == nil { // that of the shell, in Compose
-		v := im.vars.named(p.name, im.place(p.path))
-		if known, ok := im.vars.values[p.name]; ok {
-			v.value, v.has = text(known), true
-			if secretive(p.name) {
-				im.hide(v)
-			}
-		} else if !v.has && v.ident == "" {
-			v.has, v.none = true, true
-		}
-		if !slices.Contains(v.users, s.name) {
-			v.users = append(v.users, s.name)
-		}
-		t, err := im.vars.add(use{v: v})
-		if err != nil {
-			im.problem(p.path, "%v", err)
-		}
-		value = t
+	if p.value == nil {
+		value = im.fromShell(s, p)
 	} else {
 		t := im.hidden(s, p.name, im.hosts(p.name, *p.value), im.place(p.path))
 		im.addresses(s, p.name, t, p.path)
@@ -70,6 +54,27 @@ func (im *importer) setEnv(s *service, p pair) {
 		return
 	}
 	s.env = append(s.env, entry)
+}
+
+// fromShell returns the param for a name without a value, for which Compose reads the shell's variable.
+func (im *importer) fromShell(s *service, p pair) text {
+	v := im.vars.named(p.name, im.place(p.path))
+	if known, ok := im.vars.values[p.name]; ok {
+		v.value, v.has = text(known), true
+		if secretive(p.name) {
+			im.hide(v)
+		}
+	} else if !v.has && v.ident == "" {
+		v.has, v.none = true, true
+	}
+	if !slices.Contains(v.users, s.name) {
+		v.users = append(v.users, s.name)
+	}
+	t, err := im.vars.add(use{v: v})
+	if err != nil {
+		im.problem(p.path, "%v", err)
+	}
+	return t
 }
 
 // envFile adds the variables of a file. The playbook has them itself, as it must not contain a file with secrets.

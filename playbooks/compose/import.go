@@ -12,6 +12,7 @@ import (
 type Options struct {
 	Name     string   // of the stack; "": the project's
 	Profiles []string // whose params are on by default; none: those of the project
+	Dir      string   // absolute path of the playbook's folder, where the paths of builds start; "": the project's
 	Module   bool     // for compose(): it has lists of its services and jobs instead of a stack
 	Deploy   bool     // nobody edits the playbook: a file that is missing is an error, not a comment
 }
@@ -77,6 +78,7 @@ func Import(p *Project, o Options) (*Playbook, error) {
 			im.service(s)
 		}
 	}
+	im.builds()
 	im.sidecars()
 	im.unusedObjects()
 	if len(im.services) == 0 {

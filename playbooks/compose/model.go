@@ -82,7 +82,7 @@ var reserved = []string{
 	"bind", "cert", "compose", "config", "csv", "done", "env_file", "external", "file", "health", "job", "json", "math",
 	"mount", "network", "param", "port", "probe", "ready", "resources", "restart", "rollout", "route", "secret",
 	"service", "sidecar", "stack", "started", "struct", "task", "template", "time", "tmpfs", "toml", "url", "volume",
-	"verbatim", "warn", "yaml", "sum",
+	"build", "verbatim", "warn", "yaml", "sum",
 }
 
 // names gives each value of the playbook a name of its own.

@@ -156,8 +156,7 @@ func (im *importer) service(s *service) {
 		switch key {
 		case "image":
 			s.args["image"] = scalar(v)
-		case "build":
-			im.build(s, at)
+		case "build": // read last, by builds
 		case "command", "entrypoint":
 			s.args[key] = im.command(s, at, v)
 		case "environment", "env_file": // below, in the order in which they win
@@ -279,23 +278,6 @@ func (im *importer) plain(s *service, key string, at []string, v any) {
 	default:
 		im.forgotten(at, v)
 	}
-}
-
-// build takes the image that `docker compose build` creates.
-func (im *importer) build(s *service, at []string) {
-	const how = "orch doesn't build images: run `docker compose build`, and push them if there are several nodes"
-	if scalar(s.node["image"]) != "" {
-		im.note(at, how)
-		return
-	}
-	v := im.vars.named(strings.ReplaceAll(s.as, "-", "_")+"_image", im.place(at))
-	v.value, v.has, v.users = text(im.project.Name+"-"+s.name), true, []string{s.name}
-	t, err := im.vars.add(use{v: v})
-	if err != nil {
-		im.problem(at, "%v", err)
-	}
-	s.args["image"] = t
-	im.note(at, how)
 }
 
 // dependsOn reads depends_on and links.

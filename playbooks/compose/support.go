@@ -28,11 +28,13 @@ type Row struct {
 }
 
 // Support returns the rows for all keys of the Compose Specification.
-func Support() []Row { return slices.Concat(projectRows, serviceRows, deployRows, objectRows) }
+func Support() []Row {
+	return slices.Concat(projectRows, serviceRows, buildRows, deployRows, objectRows)
+}
 
 var rows = func() map[string]*Row {
 	all := map[string]*Row{}
-	for _, table := range [][]Row{projectRows, serviceRows, deployRows, objectRows} {
+	for _, table := range [][]Row{projectRows, serviceRows, buildRows, deployRows, objectRows} {
 		for i := range table {
 			all[table[i].Key] = &table[i] // without a copy, as each start of orch pays for it
 		}
@@ -50,7 +52,7 @@ var named = []string{
 var free = []string{
 	"services.*.environment", "services.*.labels", "services.*.sysctls", "services.*.extra_hosts",
 	"services.*.deploy.labels", "services.*.logging.options", "networks.*.labels", "volumes.*.labels",
-	"networks.*.driver_opts", "volumes.*.driver_opts",
+	"networks.*.driver_opts", "volumes.*.driver_opts", "services.*.build.args",
 }
 
 // pattern returns the key of the table for a path, and whether the keys below it are known by the table.
@@ -84,8 +86,7 @@ var serviceRows = []Row{
 	{"services.*.annotations", Ignored, "Docker's containers get no annotations; use labels"},
 	{"services.*.attach", Ignored, "`orch logs` shows the output of all services"},
 	{"services.*.blkio_config", Ignored, "orch doesn't limit disk access"},
-	{"services.*.build", Mapped, "a param for the image: build it by `docker compose build`, and push it for several " +
-		"hosts"},
+	{"services.*.build", Mapped, "image = build(...); beside image, only with pull_policy: build"},
 	{"services.*.cap_add", Same, "cap_add"},
 	{"services.*.cap_drop", Same, "cap_drop"},
 	{"services.*.cgroup", Ignored, "orch chooses the cgroup"},
@@ -199,7 +200,7 @@ var serviceRows = []Row{
 	{"services.*.privileged", Same, "privileged"},
 	{"services.*.profiles", Mapped, "a param with the profile's name; --profile turns it on"},
 	{"services.*.provider", Refused, "orch runs no providers of Compose: declare what it provides as external()"},
-	{"services.*.pull_policy", Mapped, "pull"},
+	{"services.*.pull_policy", Mapped, "pull; build: image = build(...)"},
 	{"services.*.pull_refresh_after", Ignored, `pull = "always" resolves the tag for each release`},
 	{"services.*.read_only", Same, "read_only"},
 	{"services.*.restart", Same, "restart = restart(...); orch restarts tasks unless it says no"},

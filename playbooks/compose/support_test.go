@@ -66,7 +66,7 @@ func TestSupport(t *testing.T) {
 	}
 	keys(&root, &root, "", nil, func(key string) {
 		known[key] = true
-		if outcomes[key] != "" || key == "services.*.build" || strings.HasPrefix(key, "services.*.build.") {
+		if outcomes[key] != "" {
 			return
 		}
 		for above := key; above != ""; {

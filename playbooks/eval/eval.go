@@ -151,6 +151,9 @@ func newEvaluation(o Options) (*evaluation, error) {
 	}
 	e.run = &builtins.Run{Root: e.root, Params: params, ParamPlaces: map[string]string{}, ReadFile: e.file,
 		ListFiles: e.folder, Compose: e.composed, Explain: o.explain != nil}
+	if disk, ok := e.src.(*diskSource); ok {
+		e.run.CheckPackage = disk.checkPackage
+	}
 	for name, place := range o.ParamPlaces {
 		e.run.ParamPlaces[name] = place.String()
 	}

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"go.starlark.net/syntax"
 
@@ -21,6 +23,7 @@ type manifest struct {
 	sums    *packages.Sums
 	noSums  error            // why orch.sum can't be read, if it can't
 	checked map[string]error // results of checkHost
+	whole   map[string]error // results of checkPackage
 }
 
 func readManifest(d *diskSource) (*manifest, error) {
@@ -28,7 +31,7 @@ func readManifest(d *diskSource) (*manifest, error) {
 	if err != nil {
 		return nil, fmt.Errorf("packages are declared in orch.mod.star: %w; `orch mod init` creates it", err)
 	}
-	m := &manifest{checked: map[string]error{}}
+	m := &manifest{checked: map[string]error{}, whole: map[string]error{}}
 	if m.file, err = packages.Parse(packages.FileName, text); err != nil {
 		return nil, err
 	}
@@ -98,11 +101,7 @@ func (m *manifest) checkHost(d *diskSource, pkg string) error {
 
 // pinned returns a file whose hash is in orch.sum.
 func (m *manifest) pinned(d *diskSource, pkg, file string) ([]byte, error) {
-	_, fetched := m.sums.Packages[pkg]
-	restore := "if that is right, `orch mod tidy` pins it"
-	if fetched {
-		restore = "`orch mod vendor` restores it"
-	}
+	restore := m.remedy(pkg)
 	want, ok := m.sums.Files[packages.FileID(pkg, file)]
 	b, err := d.file(path.Join("vendor", pkg, file))
 	switch {
@@ -118,6 +117,54 @@ func (m *manifest) pinned(d *diskSource, pkg, file string) ([]byte, error) {
 			pkg, file, want, got, restore)
 	}
 	return b, nil
+}
+
+// checkPackage returns an error unless the folder of a package that was loaded has the files that orch.sum pins.
+func (d *diskSource) checkPackage(pkg string) error {
+	if d.mod == nil || pkg == "orch" {
+		return errors.New("it has no folder in vendor")
+	}
+	err, known := d.mod.whole[pkg]
+	if !known {
+		var content packages.Content
+		if content, err = d.packageContent(pkg); err == nil {
+			err = d.mod.sums.Check(pkg, content)
+		}
+		if err != nil {
+			err = fmt.Errorf("%w; %s", err, d.mod.remedy(pkg))
+		}
+		d.mod.whole[pkg] = err
+	}
+	return err
+}
+
+// packageContent reads the files of a package in vendor. They don't become part of the bundle.
+func (d *diskSource) packageContent(pkg string) (packages.Content, error) {
+	var b packages.Builder
+	dir := path.Join("vendor", pkg)
+	err := fs.WalkDir(d.root.FS(), dir, func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() || packages.Ignored(strings.TrimPrefix(name, dir+"/")) {
+			return err
+		}
+		if !e.Type().IsRegular() {
+			return fmt.Errorf("%s is not a regular file", name)
+		}
+		f, err := d.root.Open(name)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return b.Add(strings.TrimPrefix(name, dir+"/"), f)
+	})
+	return b.Content, err
+}
+
+// remedy says what to do about a file of a package that isn't as pinned.
+func (m *manifest) remedy(pkg string) string {
+	if _, fetched := m.sums.Packages[pkg]; fetched {
+		return "`orch mod vendor` restores it"
+	}
+	return "if that is right, `orch mod tidy` pins it"
 }
 
 // LoadedPackages returns the names of the packages that the playbooks below a folder load or

@@ -78,6 +78,13 @@ func (f *composeFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return playbookError(composeError(dir, err))
 	}
+	if f.output != "" {
+		file, err := filepath.Abs(playbookPath(f.output, p.Name))
+		if err != nil {
+			return err
+		}
+		f.compose.Dir = filepath.Dir(file)
+	}
 	playbook, err := compose.Import(p, f.compose)
 	if err != nil {
 		return playbookError(composeError(dir, err))
@@ -117,11 +124,17 @@ func evaluated(cmd *cobra.Command, p *compose.Playbook) error {
 	return nil
 }
 
+// playbookPath returns the file for a stack's playbook: output itself, or a file in that folder.
+func playbookPath(output, stack string) string {
+	if filepath.Ext(output) == ".star" {
+		return output
+	}
+	return filepath.Join(output, stack+".star")
+}
+
 // writePlaybook writes a playbook and its files, and returns its path. It replaces no file that differs.
 func writePlaybook(cmd *cobra.Command, p *compose.Playbook, path string) (string, error) {
-	if filepath.Ext(path) != ".star" {
-		path = filepath.Join(path, p.Name+".star")
-	}
+	path = playbookPath(path, p.Name)
 	all := map[string][]byte{path: p.Text}
 	for file, content := range p.Files {
 		all[filepath.Join(filepath.Dir(path), filepath.FromSlash(file))] = content
