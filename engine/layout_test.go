@@ -224,7 +224,7 @@ var may = map[string][]string{
 	"playbooks":          {},
 	"playbooks/analysis": {"internal/spelling", "builtins", "playbooks/eval", "playbooks/playtest"},
 	// An import needs no Starlark: what it writes is checked by whoever calls it.
-	"playbooks/compose":            {"internal/spelling"},
+	"playbooks/compose":            {"engine/api", "engine/spec", "internal/spelling"},
 	"playbooks/compose/jsonschema": {},
 	"playbooks/compose/project":    {"playbooks/compose"},
 	"playbooks/compose/swarm":      {"playbooks/compose"},

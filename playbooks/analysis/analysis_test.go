@@ -129,7 +129,7 @@ func TestCompletionsOfTests(t *testing.T) {
 
 func TestHover(t *testing.T) {
 	for text, want := range map[string]string{
-		`x = serv|ice("a")`:                            "- `image` (string): ",
+		`x = serv|ice("a")`:                            "- `image` (string or build): ",
 		`x = service("a", repl|icas = 1)`:              "replicas\n```\nint",
 		`service("a", health = health.ht|tp("/"))`:     "HTTP GET returns the expected status",
 		`service("a", health = hea|lth.http("/"))`:     "health.tcp(",

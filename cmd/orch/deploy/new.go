@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -14,11 +13,6 @@ import (
 	"orch/internal/lazyregexp"
 )
 
-// starter is the playbook that `orch new` writes for a stack named NAME.
-//
-//go:embed starter.star
-var starter string
-
 // notInNames are the characters that a stack's name can't have.
 var notInNames = lazyregexp.New(`[^a-z0-9]+`)
 
@@ -28,7 +22,8 @@ func newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "new FILE", Short: "Write a playbook to start from, or an example",
 		Long: `Write a playbook with one small service that runs on any host, and comments on
-what to change. The stack is named after the file.
+what to change. The stack is named after the file. If its folder has a
+Dockerfile, the service builds and runs that instead.
 
 With --example, the argument is a folder, which is created if needed; the
 default is the current one. orch writes the example's playbook into it, with its
@@ -72,7 +67,11 @@ func writeStarter(cmd *cobra.Command, file string) error {
 	if name = strings.Trim(notInNames.ReplaceAllString(name, "-"), "-"); name == "" {
 		return cli.Exit(2, fmt.Sprintf("orch: %q gives the stack no name: use letters or digits", file))
 	}
-	err := createFile(path, strings.NewReplacer("NAME", name, "FILE", path).Replace(starter))
+	text, err := starterFor(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	err = createFile(path, strings.NewReplacer("NAME", name, "FILE", path).Replace(text))
 	if errors.Is(err, os.ErrExist) {
 		return fmt.Errorf("%s already exists: choose another name", path)
 	}
