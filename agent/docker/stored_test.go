@@ -20,6 +20,7 @@ import (
 
 	"orch/agent/docker"
 	"orch/agent/image"
+	"orch/agent/registrytest"
 	"orch/agent/runtimetest"
 	"orch/agent/task"
 	"orch/engine/api"
@@ -77,8 +78,8 @@ func TestStoredImages(t *testing.T) {
 func (n *storedNode) task(row *api.Image) *task.Task {
 	n.tasks++
 	run := &task.Task{
-		ID: fmt.Sprintf("suite/stored.%d#1", n.tasks), Cluster: n.cluster, Stack: "suite", Service: "stored", Version: "v1",
-		Networks: []*api.TaskNetwork{{Spec: &api.NetworkSpec{Name: "default"}}},
+		ID: fmt.Sprintf("suite/stored.%d#1", n.tasks), Cluster: n.cluster, Stack: "suite", Service: "stored",
+		Version: "v1", Networks: []*api.TaskNetwork{{Spec: &api.NetworkSpec{Name: "default"}}},
 		Spec: &api.TaskSpec{
 			Runtime: "docker", Image: "build:.", Pull: api.PullAlways, Entrypoint: []string{"/prog", "cat=/says"},
 			Images: []*api.PlatformImage{
@@ -118,6 +119,28 @@ func (n *storedNode) wantAbsent(row *api.Image) {
 // prune removes an image without the runtime's knowledge.
 func (n *storedNode) prune(row *api.Image) {
 	_, _ = n.daemon.ImageRemove(context.Background(), image.Tag(row.Id), dockerimage.RemoveOptions{PruneChildren: true})
+}
+
+// An image from a registry that is pruned behind the runtime's cache is pulled again, too.
+func TestPrunedImageIsPulledAgain(t *testing.T) {
+	n := newNode(t, registrytest.Token)
+	n.publish("app", "1", "one")
+	n.pull("app:1")
+	name := n.Host + "/app:1"
+	if _, err := n.docker.ImageRemove(t.Context(), name, dockerimage.RemoveOptions{Force: true}); err != nil {
+		t.Fatal(err)
+	}
+	spec := &api.TaskSpec{Image: name, Pull: api.PullMissing, Entrypoint: []string{"/none"}}
+	run := &task.Task{
+		ID: "s/pruned.1#1", Stack: "s", Spec: spec,
+		Networks: []*api.TaskNetwork{{Spec: &api.NetworkSpec{Name: "default"}}},
+	}
+	defer n.rt.Prune(context.Background(), nil, true)
+	defer n.rt.Remove(context.Background(), run.ID)
+	_, startErr := n.rt.Start(t.Context(), run) // the image has no program
+	if seen, err := n.rt.Inspect(t.Context(), run.ID); err != nil || seen.Phase == task.Absent {
+		t.Errorf("no container was created: %v, %v", startErr, err)
+	}
 }
 
 func says(text string) []byte { return layerWith("says", []byte(text)) }
@@ -180,7 +203,9 @@ func (n *storedNode) failsOver(base []byte) {
 			frame[len(frame)/2] ^= 1
 			return frame, nil
 		},
-		"short chunk": func(_ context.Context, data []byte) ([]byte, error) { return layerchunk.Encode(nil, data[1:]), nil },
+		"short chunk": func(_ context.Context, data []byte) ([]byte, error) {
+			return layerchunk.Encode(nil, data[1:]), nil
+		},
 		"data loss": func(context.Context, []byte) ([]byte, error) {
 			return nil, connect.NewError(connect.CodeDataLoss, errors.New("damaged"))
 		},
@@ -241,7 +266,8 @@ func (n *storedNode) reportsHostFaults(base []byte) {
 		{func() { run.Spec.Images = run.Spec.Images[:1] }, "was built for linux/mips, and this node runs linux/"},
 	} {
 		n.change(step.change)
-		if err := n.rt.Prepare(n.t.Context(), run, nil); !task.HostFault(err) || !strings.Contains(err.Error(), step.want) {
+		err := n.rt.Prepare(n.t.Context(), run, nil)
+		if !task.HostFault(err) || !strings.Contains(err.Error(), step.want) {
 			n.t.Errorf("got %v, want a fault of the host with %q", err, step.want)
 		}
 		n.wantAbsent(row)
@@ -333,7 +359,8 @@ func (n *storedNode) prefetchesAndSupplies(base []byte) {
 	n.wantCopies(top, 1)
 
 	wanted := []string{row.Layers[0].DiffId, row.Layers[1].DiffId}
-	if err := b.Supply(ctx, &api.SupplyQuery{Image: row, DiffIds: wanted, Engine: n.engines.Addresses()[0]}); err != nil {
+	q := &api.SupplyQuery{Image: row, DiffIds: wanted, Engine: n.engines.Addresses()[0]}
+	if err := b.Supply(ctx, q); err != nil {
 		n.t.Fatal(err)
 	}
 	if line := <-log; !strings.Contains(line, "supplied the layers") {

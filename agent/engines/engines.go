@@ -48,7 +48,9 @@ func New(config *tls.Config, addresses func() []string) *Set {
 		TLSClientConfig: config.Clone(), ForceAttemptHTTP2: true, IdleConnTimeout: idleTimeout,
 		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSHandshakeTimeout: callTimeout,
 		// When an engine's host dies, nothing else closes the connection.
-		HTTP2: &http.HTTP2Config{SendPingTimeout: idleTimeout, PingTimeout: callTimeout, MaxReceiveBufferPerStream: window},
+		HTTP2: &http.HTTP2Config{
+			SendPingTimeout: idleTimeout, PingTimeout: callTimeout, MaxReceiveBufferPerStream: window,
+		},
 	}
 	return &Set{HTTP: &http.Client{Transport: transport}, Addresses: addresses}
 }

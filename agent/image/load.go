@@ -132,7 +132,8 @@ func contentsOf(row *api.Image, id string) (imagearchive.Contents, error) {
 	return c, nil
 }
 
-// await pauses before the engines are asked again for what has failed since a time, or returns the error to give up with.
+// await pauses before the engines are asked again, or returns the error to give up with if they have failed for too
+// long.
 func (l *Loader) await(ctx context.Context, id string, since time.Time, failure error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()

@@ -106,7 +106,9 @@ func (b *Background) upload(ctx context.Context, engine string, image *imagearch
 	}
 	defer content.Close()
 	ctx, cancel := context.WithCancelCause(ctx)
-	stall := time.AfterFunc(supplyStall, func() { cancel(fmt.Errorf("the engine accepted nothing for %s", supplyStall)) })
+	stall := time.AfterFunc(supplyStall, func() {
+		cancel(fmt.Errorf("the engine accepted nothing for %s", supplyStall))
+	})
 	defer stall.Stop()
 	stream := b.cfg.Engines.At(engine).SupplyLayer(ctx)
 	// Canceling the context alone doesn't end a call whose request is still being written.

@@ -82,7 +82,9 @@ func (c Contents) metadata() ([]namedFile, error) {
 		return v1.Descriptor{MediaType: mediaType, Digest: digest.FromBytes(content), Size: int64(len(content))}
 	}
 	version, config := specs.Versioned{SchemaVersion: 2}, blob(v1.MediaTypeImageConfig, c.JSON)
-	oci := v1.Manifest{Versioned: version, MediaType: v1.MediaTypeImageManifest, Config: config, Layers: []v1.Descriptor{}}
+	oci := v1.Manifest{
+		Versioned: version, MediaType: v1.MediaTypeImageManifest, Config: config, Layers: []v1.Descriptor{},
+	}
 	classic := listed{Config: blobPath(config), RepoTags: []string{c.Tag}, Layers: []string{}}
 	for n := range c.DiffIDs {
 		oci.Layers, classic.Layers = append(oci.Layers, c.layer(n)), append(classic.Layers, blobPath(c.layer(n)))
