@@ -25,8 +25,8 @@ type listed struct {
 	Layers   []string
 }
 
-// list returns the images of both lists. Docker's manifest has only one platform of an image, and the index of
-// Docker 25 can lack images without a tag.
+// list returns the images of both lists. Docker's manifest has only one platform of an image. It comes first, as the
+// index of Docker 25.0 lacks images without a tag, and has layers in the wrong order (moby/moby#47210, #47150).
 func (a *Archive) list() ([]listed, error) {
 	var list []listed
 	if a.open(dockerManifest) != nil {
@@ -49,13 +49,13 @@ func (a *Archive) images() ([]*Image, error) {
 	var all []*Image
 	incomplete := errors.New("the archive holds no image")
 	for _, l := range list {
-		image, err := a.image(l)
+		image, err := a.image(l, all)
 		switch {
 		case errors.Is(err, errMissing):
 			incomplete = err
 		case err != nil:
 			return nil, err
-		case !slices.ContainsFunc(all, func(other *Image) bool { return other.ID == image.ID }):
+		case image != nil:
 			all = append(all, image)
 		}
 	}
@@ -124,7 +124,8 @@ func blobPath(d v1.Descriptor) string {
 
 var errMissing = errors.New("the archive is incomplete")
 
-func (a *Archive) image(l listed) (*Image, error) {
+// image returns a listed image, or nil if it is among the known ones.
+func (a *Archive) image(l listed, known []*Image) (*Image, error) {
 	content, err := a.small(l.Config)
 	if err != nil {
 		return nil, err
@@ -132,6 +133,9 @@ func (a *Archive) image(l listed) (*Image, error) {
 	config, err := ParseConfig(content)
 	if err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(known, func(other *Image) bool { return other.ID == config.ID }) {
+		return nil, nil
 	}
 	if len(l.Layers) != len(config.DiffIDs) {
 		return nil, fmt.Errorf("the archive lists %d layers for an image that has %d", len(l.Layers), len(config.DiffIDs))
