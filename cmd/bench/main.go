@@ -3,7 +3,8 @@
 // this machine; none makes it fail.
 //
 //	bench [-orch bin/orch] [-baseline COMMIT|BINARY] [-rounds 5] [-only growth,eval,start,rollouts,idle,heal,update]
-//	bench -cluster [-orch bin/orch] [-rounds 3] [-only bare,swarm,orch,starts,volumes,move,memory,faults]
+//	bench -cluster [-orch bin/orch] [-rounds 3] [-only bare,swarm,orch,starts,volumes,move,memory,faults,images]
+//	               [-megabytes 2000]
 //	bench -network [-orch bin/orch] [-rounds 3] [-only proxy,idle,start,convergence]
 //	bench -scale [-nodes 1000] [-tasks 10000] [-only one,square,many,networks,tenth,hundredth,plan,soak]
 //	             [-profile FOLDER]
@@ -76,6 +77,7 @@ func main() {
 		"(default 5; with -cluster 3, and one for slow measurements)")
 	only := flag.String("only", "", "comma-separated parts to run")
 	three := flag.Bool("cluster", false, "measure a cluster of three hosts, next to Docker Swarm on the same hosts")
+	megabytes := flag.Int("megabytes", 2000, "with -cluster -only images: the size of the large image")
 	data := flag.Bool("network", false, "measure the data plane, next to HAProxy")
 	many := flag.Bool("scale", false, "measure one engine with many nodes and tasks")
 	nodes := flag.Int("nodes", 1000, "with -scale: simulated nodes")
@@ -94,7 +96,9 @@ func main() {
 	} else if *data {
 		err = network.Run(ctx, network.Config{Orch: *orch, Rounds: *rounds, Only: *only, Out: os.Stdout})
 	} else if *three {
-		err = cluster.Run(ctx, cluster.Config{Orch: *orch, Rounds: *rounds, Only: *only, Out: os.Stdout})
+		err = cluster.Run(ctx, cluster.Config{
+			Orch: *orch, Rounds: *rounds, Only: *only, Megabytes: *megabytes, Out: os.Stdout,
+		})
 	} else {
 		err = run(ctx, *orch, *baseline, cmp.Or(*rounds, 5), *only)
 	}

@@ -1,6 +1,7 @@
 // Package cluster measures plain `docker run`, Docker Swarm and orch in one run, on
 // three hosts in namespaces of this machine. For all of them, Docker's list of
-// containers decides what runs. It also measures how a database moves between the hosts.
+// containers decides what runs. It also measures how a database moves between the hosts,
+// and how images get there.
 package cluster
 
 import (
@@ -28,10 +29,13 @@ const (
 type Config struct {
 	Orch   string // the binary
 	Rounds int    // of fast measurements; slow ones have one. Default 3
-	// Only is a comma-separated list of "bare", "swarm", "orch" and "volumes", which stands for "move", "memory" and
-	// "faults". Empty: all. With "starts" in it, Swarm and orch only create, update and replace containers.
+	// Only is a comma-separated list of "bare", "swarm", "orch", "images" and "volumes", which stands for "move",
+	// "memory" and "faults". Empty: all. With "starts" in it, Swarm and orch only create, update and replace
+	// containers.
 	Only string
-	Out  io.Writer
+	// Megabytes is the size of the large image of the part "images"; its app's base has an eighth of it. Default 2000.
+	Megabytes int
+	Out       io.Writer
 }
 
 // Run measures and prints a table. The systems run one after the other, each on new
@@ -69,7 +73,9 @@ func Run(ctx context.Context, c Config) error {
 		}
 	}
 	f, err := volumes(ctx, c, rounds)
-	if len(t.took) == 0 && len(f) == 0 {
+	pushes, pushErr := images(ctx, c, rounds)
+	err = errors.Join(err, pushErr)
+	if len(t.took) == 0 && len(f) == 0 && len(pushes) == 0 {
 		return errors.Join(err, ctx.Err(), errors.New("nothing could be measured"))
 	}
 	if len(t.took) > 0 {
@@ -77,7 +83,11 @@ func Run(ctx context.Context, c Config) error {
 	}
 	if len(f) > 0 {
 		fmt.Fprintln(c.Out)
-		err = errors.Join(err, f.print(c.Out))
+		err = errors.Join(err, f.print(c.Out, "POSTGRESQL MOVES UNDER LOAD"))
+	}
+	if len(pushes) > 0 {
+		fmt.Fprintln(c.Out)
+		err = errors.Join(err, pushes.print(c.Out, "IMAGES FROM A LAPTOP TO 3 HOSTS"))
 	}
 	return errors.Join(err, ctx.Err())
 }

@@ -22,16 +22,16 @@ const (
 	faultMegabytes = 50
 )
 
-// figures are the lines of the table about volumes.
+// figures are the lines of a table about volumes or images.
 type figures [][4]string
 
 func (f *figures) add(what, got, beside, goal string) {
 	*f = append(*f, [4]string{what, got, beside, goal})
 }
 
-func (f figures) print(out io.Writer) error {
+func (f figures) print(out io.Writer, title string) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "POSTGRESQL MOVES UNDER LOAD\tORCH\tBESIDE\tGOAL")
+	fmt.Fprintln(w, title+"\tORCH\tBESIDE\tGOAL")
 	for _, l := range f {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", l[0], l[1], l[2], l[3])
 	}
@@ -213,6 +213,6 @@ func rsync(ctx context.Context, o *orch, p database.Place) (took, withSync time.
 	return took, withSync, err
 }
 
-func median[T time.Duration | uint64](all []T) T {
+func median[T time.Duration | uint64 | int64](all []T) T {
 	return slices.Sorted(slices.Values(all))[len(all)/2]
 }

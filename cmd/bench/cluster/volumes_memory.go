@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"orch/agent/volume/copier"
 	"orch/cmd/internal/testhosts"
 	"orch/cmd/internal/testhosts/database"
@@ -35,7 +33,7 @@ func copierMemory(ctx context.Context, o *orch, db *database.Database, f *figure
 		if err := writeBallast(ctx, dir, max(files, 9*count), 9*size); err != nil {
 			return err
 		}
-		peak, err := peakOfCopiers(ctx, o.Hosts, func() error {
+		peak, err := peakOf(ctx, o.Hosts, "orch-copier", 100*time.Millisecond, func() error {
 			_, err := db.Orch(ctx, "volume", "move", database.Volume, p.Others[0].Name, "--max-stop", "1m")
 			return err
 		})
@@ -79,20 +77,20 @@ func writeBallast(ctx context.Context, dir string, files, size uint64) error {
 	return errors.Join(err, ctx.Err(), big.Sync(), big.Close())
 }
 
-// peakOfCopiers returns the most resident memory that one of the copier's processes had during do, including the mapped
+// peakOf returns the most resident memory that one of the processes with a name had during do, including the mapped
 // pages of the binary.
-func peakOfCopiers(ctx context.Context, hosts []*testhosts.Host, do func() error) (peak uint64, err error) {
+func peakOf(
+	ctx context.Context, hosts []*testhosts.Host, name string, every time.Duration, do func() error,
+) (peak uint64, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		for ; ctx.Err() == nil; wake.Sleep(ctx, 100*time.Millisecond) {
+		for ; ctx.Err() == nil; wake.Sleep(ctx, every) {
 			for _, h := range hosts {
-				pids, _ := h.Processes("orch-copier")
+				pids, _ := h.Processes(name)
 				for _, pid := range pids {
-					if p, err := procfs.NewProc(pid); err == nil { // else it has ended
-						status, _ := p.NewStatus()
-						peak = max(peak, status.VmHWM)
-					}
+					now, _ := peakMemory(pid) // 0 if it has ended
+					peak = max(peak, now)
 				}
 			}
 		}
@@ -101,7 +99,7 @@ func peakOfCopiers(ctx context.Context, hosts []*testhosts.Host, do func() error
 	stop()
 	watcher.Wait()
 	if err == nil && peak == 0 {
-		err = errors.New("no process of the copier was seen")
+		err = fmt.Errorf("no process %s was seen", name)
 	}
 	return peak, err
 }
