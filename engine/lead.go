@@ -15,6 +15,7 @@ import (
 	"orch/engine/control"
 	"orch/engine/control/loop"
 	"orch/engine/control/probe"
+	"orch/engine/image/prefetch"
 	"orch/engine/membership/datadir"
 	"orch/engine/membership/enroll"
 	"orch/engine/monitor/alert"
@@ -68,6 +69,7 @@ func (e *Engine) loops() []loop.Loop {
 		Followed: e.dispatcher.Followed, DNS: dns01.Client{},
 	}
 	alerts := &alert.Loop{Store: e.store, Ask: e.asker().Ask, Strategy: e.cfg.Strategy, Logger: e.cfg.Logger}
+	prefetches := &prefetch.Loop{View: e.store.View, Ask: e.dispatcher.Ask, Logger: e.cfg.Logger}
 	return []loop.Loop{
 		{Name: "the control loop", Run: e.control},
 		// It has to accept sessions by the time that the control loop is ready.
@@ -78,6 +80,7 @@ func (e *Engine) loops() []loop.Loop {
 		{Name: "the webhooks' loop", Run: e.notifier().Run},
 		{Name: "the warnings' loop", Run: e.warn},
 		{Name: "the alerts' loop", Run: alerts.Run},
+		{Name: "the prefetching of images", Run: prefetches.Run},
 		loop.Steps("the secrets' loop", rotate.Planner{Key: e.key}.Next, &api.SecretRotation{}, &api.Release{}),
 		loop.Steps("the volumes' loop", volume.Next, &api.Cluster{}, &api.Volume{}, &api.Node{}, &api.Stack{}),
 		loop.Steps("the moves' loop", operation.Next, &api.Volume{}, &api.Task{}, &api.Node{}, &api.Stack{}),

@@ -15,6 +15,9 @@ func (s *Server) RollbackStack(
 	ctx context.Context, r *connect.Request[api.RollbackStackRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
 	d, err := s.drafts().Rollback(ctx, r.Msg.Stack, r.Msg.Release)
+	if err == nil {
+		err = s.checkImages(ctx, d)
+	}
 	if err != nil {
 		return nil, s.draftError(err)
 	}
@@ -36,6 +39,9 @@ func (s *Server) RollbackService(
 	ctx context.Context, r *connect.Request[api.RollbackServiceRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
 	d, err := s.drafts().RollbackService(ctx, r.Msg.Service)
+	if err == nil {
+		err = s.checkImages(ctx, d)
+	}
 	if err != nil {
 		return nil, s.draftError(err)
 	}
@@ -46,6 +52,14 @@ func (s *Server) RollbackService(
 		return connect.NewResponse(out), nil
 	}
 	return s.commit(ctx, d)
+}
+
+// checkImages returns an error if a draft starts tasks whose stored images no engine or node has.
+func (s *Server) checkImages(ctx context.Context, d *draft.Draft) error {
+	if images := d.NeededImages(s.Store.View()); len(images) > 0 {
+		return s.Images.Available(ctx, images)
+	}
+	return nil
 }
 
 // ScaleService changes the replica counts of services of one stack.

@@ -53,7 +53,8 @@ var logs = rapid.Custom(func(t *rapid.T) (log []entry) {
 	return log
 })
 
-// prelude creates the small cluster: what commands creates, with a job that runs, a secret and a webhook.
+// prelude creates the small cluster: what commands creates, with a job that runs, a secret, a webhook, an
+// image and a registry login.
 var prelude = func() []*api.Command {
 	all := commands()
 	for _, text := range []string{
@@ -62,6 +63,8 @@ var prelude = func() []*api.Command {
 		`start_run {service_id: "infra/cron"}`,
 		`put_secret {name: "s" digest: "v1" sealed: "sealed"}`,
 		`put_webhook {name: "chat" url: "sealed"}`,
+		`put_image {stack: "app" id: "x"}`,
+		`put_registry_login {host: "a.test" helper: "pass"}`,
 	} {
 		c := &api.Command{}
 		if err := prototext.Unmarshal([]byte(text), c); err != nil {
@@ -172,6 +175,16 @@ func (d drawer) aim(command proto.Message) {
 		}
 	case *api.ChangeVolumes:
 		d.aimVolumes(m)
+	case *api.Image:
+		m.Stack, m.Id = oneOf(d, "app", "infra"), oneOf(d, "x", "y")
+	case *api.RemoveImage:
+		image := oneOf(d, d.Images()...)
+		m.Stack, m.Id, m.PushedAt = image.GetStack(), image.GetId(), image.GetPushedAt()
+	case *api.RegistryLogin:
+		m.Host, m.Stacks, m.Sealed = oneOf(d, "a.test", "b.test"), oneOf(d, "", "app*"), []byte{1}
+	case *api.RemoveRegistryLogin:
+		login := oneOf(d, d.RegistryLogins()...)
+		m.Host, m.Stacks = login.GetHost(), login.GetStacks()
 	case *api.RemoveSecret:
 		s := oneOf(d, d.Secrets()...)
 		m.Id = state.SecretID(s.GetStack(), s.GetName())
@@ -257,7 +270,10 @@ func (d drawer) aimRelease(p *api.PutRelease) {
 		if d.evenly("volume", 3) == 0 {
 			svc.Task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: "data"}}
 		}
-		svc.Task.Networks = nil
+		svc.Task.Networks, svc.Task.Images = nil, nil
+		if image := oneOf(d, d.ImagesOf(name)...); image != nil && !d.mostly("pulled") {
+			svc.Task.Images = []*api.PlatformImage{{Id: image.Id}}
+		}
 		for _, n := range stack.Networks {
 			svc.Task.Networks = append(svc.Task.Networks, n.Name)
 		}

@@ -84,6 +84,12 @@ if says undelete orch volume --help; then
 else
 	rm rotated.star
 fi
+if has build; then
+	orch run -d built.star
+	printf password | orch registry login 127.0.0.1:9 --username ci --password-stdin
+else
+	rm built.star image.sh
+fi
 keep log
 
 # Recovering replaces the log with a snapshot. What follows is in the log again.

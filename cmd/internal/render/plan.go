@@ -33,6 +33,7 @@ func PrintPlan(out io.Writer, p *api.Plan) {
 		fmt.Fprintf(out, "Stack %s: no changes to release %d.\n", p.Stack, p.BaseRelease)
 		printVolumes(out, p.Volumes, nil, false)
 		printImageNotes(out, p.Images)
+		printBuilds(out, p.Builds)
 		return
 	}
 	fmt.Fprintf(out, "Stack %s, release %d -> %d:\n", p.Stack, p.BaseRelease, p.BaseRelease+1)
@@ -46,6 +47,7 @@ func PrintPlan(out io.Writer, p *api.Plan) {
 	fmt.Fprintf(out, "%d to create, %d to update, %d to delete.\n",
 		count[api.ChangeCreate], count[api.ChangeUpdate], count[api.ChangeDelete])
 	printImages(out, p.Images)
+	printBuilds(out, p.Builds)
 	printReferences(out, p.Spec)
 	for _, r := range p.Rollouts {
 		printPlannedRollout(out, r, orderReason(p.Spec, r.Service))
@@ -90,7 +92,7 @@ func PrintChanges(out io.Writer, changes []*api.Change) {
 			line += " (" + e + ")"
 		}
 		fmt.Fprintln(out, line+origin(c.Origin))
-		for _, f := range c.Fields {
+		for _, f := range withoutImageIDs(c.Fields) {
 			where := ""
 			if f.Origin != c.Origin {
 				where = origin(f.Origin)

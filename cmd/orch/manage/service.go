@@ -47,8 +47,8 @@ func serviceLs() *cobra.Command {
 				}
 				_, digest, _ := strings.Cut(s.Image, "@sha256:")
 				t.Add(stack.Stack+"/"+s.Name, s.Mode, fmt.Sprintf("%d/%d", s.Ready, s.Want), s.State,
-					spec.Tag(s.Image), strings.Join(ports, " "), cmp.Or(s.Reason, s.Warning), cli.ShortID(digest),
-					s.Version, strconv.FormatUint(s.Release, 10))
+					spec.ShortImage(s.Image), strings.Join(ports, " "), cmp.Or(s.Reason, s.Warning),
+					cli.ShortID(digest), s.Version, strconv.FormatUint(s.Release, 10))
 			}
 		}
 		return t

@@ -46,7 +46,8 @@ func (d *Draft) imagesOf(v state.View, build *spec.Build) ([]*api.PlatformImage,
 	case i < 0:
 		return nil, refusal(Invalid, spec.Problem{Origin: first.Origin, Text: fmt.Sprintf(
 			"service %q runs %s, but the request has no image for it. Engines don't build: deploy the playbook with "+
-				"a current `orch run`, and pass the parameters that the build depends on with --set", first.Name, name)})
+				"a current `orch run`, and pass the parameters that the build depends on with --set",
+			first.Name, name)})
 	case len(d.built[i].Unbuilt) > 0 && !d.onlyPlan:
 		return nil, invalid("%s isn't built yet for %s: `orch run` builds and deploys it",
 			name, strings.Join(d.built[i].Unbuilt, ", "))
@@ -96,7 +97,8 @@ func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.Platf
 			return nil, refusal(Blocked, fmt.Errorf("stack %q has no image %s for %s: `orch run` builds and pushes it",
 				d.Release.Stack, image.Id, out.Name))
 		case row.Platform != image.Platform:
-			return nil, invalid("image %s of %s is for %s, not for %q", image.Id, out.Name, row.Platform, image.Platform)
+			return nil, invalid("image %s of %s is for %s, not for %q",
+				image.Id, out.Name, row.Platform, image.Platform)
 		default:
 			row = proto.CloneOf(row)
 			row.Config = nil
@@ -139,7 +141,7 @@ func editBuilds(before, after *api.ServiceSpec) error {
 		isSet := old.Build != nil && t.GetImage() != old.Image
 		switch {
 		case t == nil: // validation reports it
-		case isSet && (t.Image == spec.BuildName(old.Build) || strings.HasPrefix(t.Image, spec.BuildName(old.Build)+"@")):
+		case isSet && strings.HasPrefix(t.Image+"@", spec.BuildName(old.Build)+"@"):
 			return fmt.Errorf("%s names a build, not an image in a registry: `orch run` builds it, and "+
 				"`orch service rollback` returns to an earlier image", t.Image)
 		case isSet:

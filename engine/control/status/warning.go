@@ -59,7 +59,8 @@ func (s *summary) unbuilt() string {
 	for _, n := range s.view.Nodes() {
 		if platform := spec.MissingPlatform(task, n); platform != "" && n.Availability == api.NodeActive &&
 			spec.RuntimeError(n, api.RuntimeDocker) == "" && spec.Fits(s.svc.Spec, n) {
-			return fmt.Sprintf("it skips node %s, as no image was built for %s: `orch run` builds one", n.Name, platform)
+			return fmt.Sprintf("it skips node %s, as no image was built for %s: `orch run` builds one",
+				n.Name, platform)
 		}
 	}
 	return ""
