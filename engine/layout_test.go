@@ -106,6 +106,7 @@ var may = map[string][]string{
 		"engine/image/layerfile", "internal/imagearchive",
 	},
 	"engine/image/layerfile": {"engine/api/layerchunk", "internal/imagearchive"},
+	"engine/image/prefetch":  {"engine/api", "engine/spec", "engine/state", "engine/control/loop"},
 
 	"engine/certs":             {"engine/api", "engine/spec", "engine/state"},
 	"engine/certs/acme":        {"engine/api", "engine/certs", "engine/certs/issuer"},
