@@ -24,6 +24,7 @@ import (
 	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
+	"orch/engine/security/registry"
 )
 
 // maxStreams is how many requests one connection may have in progress.
@@ -49,6 +50,7 @@ func (e *Engine) handlers() {
 	mux.Handle(apiconnect.NewNodeServiceHandler(nodeService{&enroll, e}, apiconnect.Uncompressed(), audited, limited))
 	// Compressing what operators upload would cost an engine 20 s of CPU time for each GB.
 	mux.Handle(apiconnect.NewTunnelServiceHandler(nodeEnds{tunnels}, apiconnect.Uncompressed()))
+	e.images.RegistryCredential = registry.Server{View: e.store.View, Key: e.key}.GetRegistryCredential
 	mux.Handle(apiconnect.NewImageServiceHandler(e.images, apiconnect.Uncompressed(), limited)) // chunks are compressed
 	// Operators wait for large answers: compression has to be fast.
 	compression := connect.WithCompression("gzip",

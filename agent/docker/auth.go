@@ -1,149 +1,115 @@
 package docker
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"os/user"
-	"path/filepath"
-	"strings"
-	"time"
 
-	"github.com/distribution/reference"
 	"github.com/docker/docker/api/types/registry"
-	"oras.land/oras-go/v2/registry/remote/auth"
-	store "oras.land/oras-go/v2/registry/remote/credentials"
+
+	"orch/engine/api"
+	"orch/internal/dockerlogin"
 )
 
-// credentials returns what `docker login` has stored for the registry of an image, or the zero value if there is
-// nothing. The config file is read each time, so renewed tokens are used at once.
-func credentials(ctx context.Context, image reference.Named) (registry.AuthConfig, error) {
-	path := configPath()
-	auth, err := lookup(ctx, path, store.ServerAddressFromRegistry(reference.Domain(image)))
-	if err != nil {
-		return auth, fmt.Errorf("cannot read the credentials for %s from %s: %w", reference.Domain(image), path, err)
-	}
-	return auth, nil
+// login is how this node authenticates at a registry, for one pull or lookup.
+type login struct {
+	auth       registry.AuthConfig // the zero value: it doesn't
+	host       string
+	stack      string
+	isClusters bool  // otherwise it is from the node's own Docker configuration
+	unused     error // why a login that the cluster may have isn't used
 }
 
-// authHeader encodes credentials for Docker's API.
-func authHeader(auth registry.AuthConfig) (string, error) {
-	if auth == (registry.AuthConfig{}) {
-		return "", nil
+var errMirrored = errors.New("the cluster's login is not used, because Docker would send it to this node's " +
+	"registry-mirrors: remove those, or run `docker login` on the node")
+
+// pullLogin asks the engines for a stack's login. If they don't answer, the node's own is used.
+func (r *Runtime) pullLogin(ctx context.Context, host, stack string) (login, error) {
+	var shared *api.RegistryCredential
+	var failed error
+	if r.cfg.Engines != nil {
+		shared, failed = r.cfg.Engines.RegistryLogin(ctx, host, stack)
 	}
-	return registry.EncodeAuthConfig(auth)
+	l, err := r.login(ctx, host, stack, shared)
+	if failed != nil {
+		l.unused = fmt.Errorf("the node used its own Docker configuration, because it could not get the cluster's "+
+			"login: %w", failed)
+	}
+	return l, err
 }
 
-// loginHint says what to do when a registry refuses access.
-func loginHint(image reference.Named, auth registry.AuthConfig) string {
-	problem := "has no credentials for it"
-	if auth != (registry.AuthConfig{}) {
-		problem = "has credentials that may have expired"
-	}
-	return fmt.Sprintf("if the image is private, run `docker login %s` on this node as the agent's user: %s %s",
-		reference.Domain(image), configPath(), problem)
-}
-
-// homeDir returns the home folder of the agent's user. Like Docker's CLI, it consults the user database if $HOME is
-// unset, as it is in a systemd unit without User=.
-func homeDir() string {
-	if home := os.Getenv("HOME"); home != "" {
-		return home
-	}
-	if u, err := user.Current(); err == nil {
-		return u.HomeDir
-	}
-	return "/" // what container runtimes give a user who is not in the database
-}
-
-func configPath() string {
-	if dir := os.Getenv("DOCKER_CONFIG"); dir != "" {
-		return filepath.Join(dir, "config.json")
-	}
-	return filepath.Join(homeDir(), ".docker", "config.json")
-}
-
-// lookup returns the credentials for a registry from the helper that Docker's config file names, or else from the file.
-// oras reads the file. Its helpers are of no use here: they would get no $HOME in a daemon, their errors would be lost,
-// and a hung child of theirs would block the pull.
-func lookup(ctx context.Context, path, key string) (registry.AuthConfig, error) {
-	var none registry.AuthConfig
-	helper, err := helperFor(path, key)
-	if err != nil {
-		return none, err
-	}
-	if helper != "" {
-		return askHelper(ctx, helper, key)
-	}
-	file, err := store.NewFileStore(path)
-	if err != nil {
-		return none, err
-	}
-	c, err := file.Get(ctx, key)
-	if err != nil { // its text may contain the password
-		return none, errors.New(`"auth" is not USER:PASSWORD in base64; run ` + "`docker login` again")
-	}
-	if c == auth.EmptyCredential {
-		return none, nil
-	}
-	return registry.AuthConfig{
-		ServerAddress: key, Username: c.Username, Password: strings.TrimRight(c.Password, "\x00"),
-		IdentityToken: c.RefreshToken, RegistryToken: c.AccessToken,
-	}, nil
-}
-
-// helperFor returns the name of a registry's credential helper, or "" for the file, which may be missing or empty.
-func helperFor(path, key string) (string, error) {
-	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
-		return "", nil
-	}
-	text, err := os.ReadFile(path)
-	if err != nil || len(bytes.TrimSpace(text)) == 0 {
-		return "", err
-	}
-	var config struct {
-		CredHelpers map[string]string
-		CredsStore  string
-	}
-	err = json.Unmarshal(text, &config)
-	if helper, ok := config.CredHelpers[key]; ok {
-		return helper, err
-	}
-	return config.CredsStore, err
-}
-
-// askHelper gets credentials from the program docker-credential-HELPER, using the
-// protocol of github.com/docker/docker-credential-helpers.
-func askHelper(ctx context.Context, helper, key string) (registry.AuthConfig, error) {
-	var none registry.AuthConfig
-	program := "docker-credential-" + helper
-	cmd := exec.CommandContext(ctx, program, "get")
-	cmd.Stdin, cmd.WaitDelay = strings.NewReader(key), time.Second
-	cmd.Env = append(os.Environ(), "HOME="+homeDir()) // helpers keep their own files there
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		output := strings.TrimSpace(out.String() + errs.String())
-		switch {
-		case errors.Is(err, exec.ErrNotFound):
-			return none, fmt.Errorf("%s is not in the agent's PATH (%s)", program, os.Getenv("PATH"))
-		case ctx.Err() != nil:
-			return none, fmt.Errorf("%s did not finish: %w", program, ctx.Err())
-		case strings.Contains(output, "credentials not found"):
-			return none, nil
+// login returns the cluster's login if there is one, and otherwise the node's own.
+func (r *Runtime) login(ctx context.Context, host, stack string, shared *api.RegistryCredential) (login, error) {
+	l := login{host: host, stack: stack, isClusters: shared != nil}
+	if l.isClusters && host == hubDomain {
+		// The daemon gives a pull's credentials to each endpoint that it tries (moby, distribution/pull_v2.go).
+		info, err := r.docker.Info(ctx)
+		if err != nil {
+			return l, r.plain(err)
 		}
-		return none, fmt.Errorf("%s: %w: %s", program, err, output)
+		if info.RegistryConfig != nil && len(info.RegistryConfig.Mirrors) > 0 {
+			l.isClusters, l.unused = false, errMirrored
+		}
 	}
-	var got struct{ Username, Secret string }
-	if err := json.Unmarshal(out.Bytes(), &got); err != nil {
-		return none, fmt.Errorf("%s: invalid response: %w", program, err)
+	var c dockerlogin.Credential
+	var err error
+	switch {
+	case !l.isClusters:
+		c, err = dockerlogin.Read(ctx, host)
+	case shared.Helper != "":
+		if c, err = askHelper(ctx, shared.Helper, host); err != nil {
+			err = fmt.Errorf("cannot use the cluster's login for %s: %w; repair the helper on this node, or run "+
+				"`orch registry login %[1]s` again", host, err)
+		}
+	default:
+		c.Username, c.Password, c.IdentityToken = shared.Username, shared.Password, shared.IdentityToken
 	}
-	if got.Username == "<token>" {
-		return registry.AuthConfig{ServerAddress: key, IdentityToken: got.Secret}, nil
+	if c != (dockerlogin.Credential{}) {
+		l.auth = registry.AuthConfig{
+			ServerAddress: dockerlogin.ServerAddress(host), Username: c.Username, Password: c.Password,
+			IdentityToken: c.IdentityToken, RegistryToken: c.RegistryToken,
+		}
 	}
-	return registry.AuthConfig{ServerAddress: key, Username: got.Username, Password: got.Secret}, nil
+	return l, err
+}
+
+// askHelper runs the helper of a cluster's login.
+func askHelper(ctx context.Context, helper, host string) (dockerlogin.Credential, error) {
+	var none dockerlogin.Credential
+	if err := dockerlogin.CheckHelper(helper); err != nil {
+		return none, err
+	}
+	c, err := dockerlogin.AskHelper(ctx, helper, host)
+	if err == nil && c == none {
+		err = fmt.Errorf("%s%s has no credentials for it", dockerlogin.HelperPrefix, helper)
+	}
+	return c, err
+}
+
+// header encodes the login for Docker's API.
+func (l login) header() (string, error) {
+	if l.auth == (registry.AuthConfig{}) {
+		return "", nil
+	}
+	return registry.EncodeAuthConfig(l.auth)
+}
+
+// explain adds to the error of a pull or a lookup why the cluster's login wasn't used and, if the registry has refused
+// access, what to do.
+func (l login) explain(err error, isRefused bool) error {
+	switch command := "`orch registry login " + l.host + "`"; {
+	case !isRefused, l.unused == errMirrored:
+	case l.isClusters:
+		err = fmt.Errorf("%w; the registry refused the cluster's login for stack %s: check the image's name, or run "+
+			"%s again, with the --stack that `orch registry ls` shows", err, l.stack, command)
+	case l.auth != (registry.AuthConfig{}):
+		err = fmt.Errorf("%w; if the image is private, run %s: the node's own credentials in %s may have expired",
+			err, command, dockerlogin.ConfigPath())
+	default:
+		err = fmt.Errorf("%w; if the image is private, run %s", err, command)
+	}
+	if l.unused != nil {
+		err = fmt.Errorf("%w; %v", err, l.unused)
+	}
+	return err
 }

@@ -1,84 +1,116 @@
-package docker
+package docker_test
 
 import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
-	"os/user"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/distribution/reference"
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+
+	"orch/agent/docker"
+	"orch/agent/engines"
+	"orch/agent/registrytest"
+	"orch/agent/task"
+	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 )
 
-func named(t *testing.T, ref string) reference.Named {
-	t.Helper()
-	n, err := reference.ParseNormalizedNamed(ref)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
+// engineWith returns an engine that responds to each request for a login with c, or with err.
+func engineWith(t *testing.T, c *api.RegistryCredential, err error) *engines.Set {
+	server := httptest.NewUnstartedServer(connect.NewUnaryHandler(apiconnect.ImageServiceGetRegistryCredentialProcedure,
+		func(
+			context.Context, *connect.Request[api.GetRegistryCredentialRequest],
+		) (*connect.Response[api.GetRegistryCredentialResponse], error) {
+			return connect.NewResponse(&api.GetRegistryCredentialResponse{Credential: c}), err
+		}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	address := server.Listener.Addr().String()
+	return &engines.Set{HTTP: server.Client(), Addresses: func() []string { return []string{address} }}
 }
 
-func writeFile(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
-		t.Fatal(err)
-	}
-}
+func TestTheClustersLogin(t *testing.T) {
+	n := newNode(t, registrytest.Token)
+	t.Setenv("PATH", n.config+":"+os.Getenv("PATH"))
+	n.write("docker-credential-test", "#!/bin/sh\n"+`echo '{"Username": "user", "Secret": "secret"}'`)
+	for c, problem := range map[*api.RegistryCredential]string{
+		{Username: registrytest.User, Password: registrytest.Password}: "",
+		{Username: registrytest.User, Password: "hunter2"}:             "refused the cluster's login for stack s",
 
-// A systemd unit without User= has no $HOME.
-func TestCredentialsWithoutHome(t *testing.T) {
-	u, err := user.Current()
-	if err != nil {
-		t.Skip(err)
-	}
-	t.Setenv("HOME", "")
-	t.Setenv("DOCKER_CONFIG", "")
-	if got, want := configPath(), u.HomeDir+"/.docker/config.json"; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-	dir := t.TempDir()
-	t.Setenv("PATH", dir)
-	writeFile(t, dir+"/docker-credential-home", "#!/bin/sh\n"+`echo "{\"Username\": \"$HOME\"}"`)
-	if got, err := askHelper(t.Context(), "home", "127.0.0.1:1"); err != nil || got.Username != u.HomeDir {
-		t.Errorf("a helper's $HOME is %q, %v", got.Username, err)
-	}
-}
+		{IdentityToken: registrytest.IdentityToken}: "",
 
-func TestCredentials(t *testing.T) {
-	dir, image := t.TempDir(), named(t, "127.0.0.1:1/app")
-	t.Setenv("DOCKER_CONFIG", dir)
-	t.Setenv("PATH", dir)
-	writeFile(t, dir+"/docker-credential-locked", "#!/bin/sh\necho the keyring is locked; exit 1")
-	writeFile(t, dir+"/docker-credential-empty", "#!/bin/sh\necho credentials not found in native keychain; exit 1")
-	const ann, bob = `{"auth": "YW5uOng="}`, `{"auth": "Ym9iOng="}`
-	for _, c := range []struct{ config, user, err string }{
-		{config: ""},
-		{config: `{"credsStore": "empty"}`},
-		{config: `{"auths": {"https://127.0.0.1:1": ` + bob + `, "127.0.0.1:1": ` + ann + `}}`, user: "ann"},
-		{config: `{"credsStore": "locked", "credHelpers": {"127.0.0.1:1": ""}, "auths": {"127.0.0.1:1": ` + ann + `}}`,
-			user: "ann"},
-		{config: `{"auths": {"https://127.0.0.1:1/v1/": ` + bob + `}}`, user: "bob"},
-		{config: `{"auths": `, err: dir + "/config.json: unexpected end"},
-		{config: `{"auths": {"127.0.0.1:1": {"auth": "YW5u"}}}`, err: "not USER:PASSWORD"},
-		{config: `{"credsStore": "locked"}`, err: "the keyring is locked"},
-		{config: `{"credsStore": "gone"}`, err: "docker-credential-gone is not in the agent's PATH"},
+		{Helper: "test"}: "", {Helper: "gone"}: "is not in PATH", {Helper: "../test"}: "invalid credential helper",
 	} {
-		writeFile(t, dir+"/config.json", c.config)
-		got, err := credentials(t.Context(), image)
-		if got.Username != c.user || (err == nil) != (c.err == "") ||
-			err != nil && !strings.Contains(err.Error(), c.err) {
-			t.Errorf("%s: got user %q, %v", c.config, got.Username, err)
+		digest := n.publish("private/app", "1", c.String())
+		n.rt.SetEngines(engineWith(t, c, nil))
+		q := &api.ImageQuery{Image: n.Host + "/private/app:1", Pull: api.PullAlways, Stack: "s", Credential: c}
+		found, err := n.rt.Resolve(t.Context(), q), n.prepare("private/app:1@"+digest)
+		if problem == "" {
+			require.NoError(t, err)
+			require.Equal(t, digest, found.Digest)
+			continue
+		}
+		for _, text := range []string{found.Problem, fmt.Sprint(err)} {
+			require.Contains(t, text, problem)
+			require.Contains(t, text, "`orch registry login "+n.Host+"`")
+			require.NotContains(t, text, "hunter2")
 		}
 	}
-	os.Remove(dir + "/config.json")
-	if err := os.Symlink("unmounted", dir+"/config.json"); err != nil {
-		t.Fatal(err)
+}
+
+func TestTheNodesLoginIsTheFallback(t *testing.T) {
+	n := newNode(t, registrytest.Basic)
+	pair := base64.StdEncoding.EncodeToString([]byte(registrytest.User + ":" + registrytest.Password))
+	for want, failure := range map[string]error{
+		"if the image is private":           nil,
+		"the engines are too old":           connect.NewError(connect.CodeUnimplemented, nil),
+		"could not get the cluster's login": connect.NewError(connect.CodeUnavailable, nil),
+	} {
+		n.rt.SetEngines(engineWith(t, nil, failure))
+		name := "app:1@" + n.publish("app", "1", want)
+		n.write("config.json", "{}")
+		require.ErrorContains(t, n.prepare(name), want)
+		n.write("config.json", `{"auths": {"`+n.Host+`": {"auth": "`+pair+`"}}}`)
+		n.pull(name)
 	}
-	if _, err := credentials(t.Context(), image); err == nil {
-		t.Error("a broken link to the file is ignored")
+}
+
+// The daemon here has the responses of Docker's API for /info and for a refused pull (moby, api/swagger.yaml).
+func TestADaemonWithMirrorsGetsNoLoginForDockerHub(t *testing.T) {
+	t.Setenv("DOCKER_CONFIG", t.TempDir())
+	secrets, err := os.MkdirTemp("/dev/shm", "orch-test-")
+	require.NoError(t, err)
+	defer os.RemoveAll(secrets)
+	for mirrors, want := range map[string]string{``: "with a login", `"http://127.0.0.1:1/"`: "without a login"} {
+		daemon := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path == "/_ping":
+			case strings.HasSuffix(r.URL.Path, "/info"):
+				fmt.Fprintf(w, `{"RegistryConfig": {"Mirrors": [%s]}}`, mirrors)
+			case !strings.HasSuffix(r.URL.Path, "/images/create"):
+				http.NotFound(w, r)
+			case r.Header.Get("X-Registry-Auth") == "":
+				http.Error(w, "pull access denied without a login", http.StatusNotFound)
+			default:
+				http.Error(w, "pull access denied with a login", http.StatusNotFound)
+			}
+		}))
+		defer daemon.Close()
+		rt, err := docker.New(docker.Config{
+			Cluster: "c", Host: "tcp://" + daemon.Listener.Addr().String(), SecretsDir: secrets,
+			Engines: engineWith(t, &api.RegistryCredential{Username: "ann", Password: "hunter2"}, nil),
+		})
+		require.NoError(t, err)
+		defer rt.Close()
+		err = rt.Prepare(t.Context(), &task.Task{ID: "s/web.1#1", Stack: "s", Spec: &api.TaskSpec{Image: "a/b"}}, nil)
+		require.ErrorContains(t, err, want)
+		require.Equal(t, mirrors != "", strings.Contains(err.Error(), "registry-mirrors"))
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/distribution/reference"
-	"github.com/docker/docker/api/types/registry"
 
 	"orch/engine/api"
 )
@@ -46,13 +45,17 @@ func (r *Runtime) Resolve(ctx context.Context, q *api.ImageQuery) *api.ImageDige
 	case q.LocalOnly && !mayBeBuilt:
 		return own.describe(&api.ImageDigest{Digest: own.digest(), Problem: "the registry was not asked"})
 	}
-	found, err := r.registryDigest(ctx, image, q.Unmetered || q.LocalOnly)
+	login, err := r.login(ctx, reference.Domain(image), q.Stack, q.Credential)
+	if err != nil {
+		return own.describe(&api.ImageDigest{Digest: own.digest(), Problem: err.Error()})
+	}
+	found, err := r.registryDigest(ctx, image, login, q.Unmetered || q.LocalOnly)
 	switch {
 	case err == nil && slices.Contains(own.digests, found.Digest):
 		return own.describe(found)
 	case err == nil && mayBeBuilt:
 		var published bool
-		if published, err = r.isPublished(ctx, image, own.digest()); published {
+		if published, err = r.isPublished(ctx, image, login, own.digest()); published {
 			return found
 		} else if err == nil {
 			return own.describe(&api.ImageDigest{Local: true})
@@ -68,13 +71,12 @@ func (r *Runtime) Resolve(ctx context.Context, q *api.ImageQuery) *api.ImageDige
 // registryDigest returns the digest of an image in its registry. If a HEAD request is inconclusive, Docker is asked
 // unless unmetered is set: it may have a route or a certificate that the agent lacks, but it downloads the manifest,
 // which counts as a pull.
-func (r *Runtime) registryDigest(ctx context.Context, image reference.Named, unmetered bool) (*api.ImageDigest, error) {
-	login, err := credentials(ctx, image)
-	if err != nil {
-		return nil, err
-	}
+func (r *Runtime) registryDigest(
+	ctx context.Context, image reference.Named, login login, unmetered bool,
+) (*api.ImageDigest, error) {
+	var err error
 	found := &api.ImageDigest{}
-	found.Digest, err = r.head(ctx, image, login)
+	found.Digest, err = r.head(ctx, image, login.auth)
 	isFinal := absent(err) || cerrdefs.IsResourceExhausted(err) || ctx.Err() != nil
 	if err != nil && !isFinal && !unmetered {
 		found.Metered = err.Error()
@@ -92,14 +94,12 @@ func (r *Runtime) registryDigest(ctx context.Context, image reference.Named, unm
 		return nil, fmt.Errorf("%s: %w", reference.Domain(image), context.Cause(ctx))
 	case absent(err):
 		return nil, fmt.Errorf("the image does not exist: %w", err)
-	case isDenied(err):
-		return nil, fmt.Errorf("%w; %s", err, loginHint(image, login))
 	}
-	return nil, err
+	return nil, login.explain(err, isDenied(err))
 }
 
-func (r *Runtime) daemonDigest(ctx context.Context, image reference.Named, login registry.AuthConfig) (string, error) {
-	header, err := authHeader(login)
+func (r *Runtime) daemonDigest(ctx context.Context, image reference.Named, login login) (string, error) {
+	header, err := login.header()
 	if err != nil {
 		return "", err
 	}
@@ -108,12 +108,12 @@ func (r *Runtime) daemonDigest(ctx context.Context, image reference.Named, login
 }
 
 // isPublished reports whether the repository of an image has a digest.
-func (r *Runtime) isPublished(ctx context.Context, image reference.Named, digest string) (bool, error) {
+func (r *Runtime) isPublished(ctx context.Context, image reference.Named, login login, digest string) (bool, error) {
 	exact, err := reference.ParseNormalizedNamed(image.Name() + "@" + digest)
 	if err != nil {
 		return false, err
 	}
-	if _, err = r.registryDigest(ctx, exact, false); absent(err) {
+	if _, err = r.registryDigest(ctx, exact, login, false); absent(err) {
 		return false, nil
 	}
 	return err == nil, err

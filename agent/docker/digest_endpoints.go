@@ -17,6 +17,8 @@ import (
 
 	"github.com/docker/docker/api/types/system"
 	"golang.org/x/net/http/httpproxy"
+
+	"orch/internal/dockerlogin"
 )
 
 const (
@@ -35,7 +37,7 @@ type registries struct {
 func newRegistries(info system.Info) registries {
 	dir := "/etc/docker/certs.d"
 	if slices.Contains(info.SecurityOptions, "name=rootless") {
-		dir = filepath.Join(homeDir(), ".config", "docker", "certs.d")
+		dir = filepath.Join(dockerlogin.HomeDir(), ".config", "docker", "certs.d")
 	}
 	return registries{info, dir}
 }

@@ -17,7 +17,7 @@ import (
 
 // ensureImage pulls the image unless this node has it. With the pull policy "always"
 // it pulls in any case, unless ref has a digest.
-func (r *Runtime) ensureImage(ctx context.Context, ref, pull string, progress func(string)) error {
+func (r *Runtime) ensureImage(ctx context.Context, stack, ref, pull string, progress func(string)) error {
 	if ref == "" {
 		return errors.New("a task on runtime docker needs an image")
 	}
@@ -30,7 +30,7 @@ func (r *Runtime) ensureImage(ctx context.Context, ref, pull string, progress fu
 		isNew := !r.hasSeen(ref)
 		_, found, err := r.image(ctx, ref)
 		if found && isNew {
-			r.tag(ctx, ref, false)
+			r.tag(ctx, ref, nil)
 		}
 		if found || err != nil {
 			return err
@@ -40,10 +40,11 @@ func (r *Runtime) ensureImage(ctx context.Context, ref, pull string, progress fu
 		}
 	}
 	r.forgetImage(ref)
-	if err := r.pull(ctx, ref, progress); err != nil {
+	login, err := r.pull(ctx, stack, ref, progress)
+	if err != nil {
 		return fmt.Errorf("cannot pull image %q: %w", ref, r.plain(err))
 	}
-	r.tag(ctx, ref, true)
+	r.tag(ctx, ref, &login)
 	_, _, err = r.image(ctx, ref)
 	return err
 }
@@ -83,29 +84,30 @@ func (r *Runtime) forgetImage(ref string) {
 	r.mu.Unlock()
 }
 
-func (r *Runtime) pull(ctx context.Context, ref string, progress func(string)) error {
+// pull pulls an image for a stack, and returns the login that it used.
+func (r *Runtime) pull(ctx context.Context, stack, ref string, progress func(string)) (login, error) {
 	named, err := reference.ParseNormalizedNamed(ref)
 	if err != nil {
-		return fmt.Errorf("invalid image name: %w", err)
+		return login{}, fmt.Errorf("invalid image name: %w", err)
 	}
-	login, err := credentials(ctx, named)
+	login, err := r.pullLogin(ctx, reference.Domain(named), stack)
 	if err != nil {
-		return err
+		return login, err
 	}
-	header, err := authHeader(login)
+	header, err := login.header()
 	if err != nil {
-		return err
+		return login, err
 	}
 	progress("pulling " + ref)
 	body, err := r.docker.ImagePull(ctx, ref, image.PullOptions{RegistryAuth: header})
-	if err != nil && (isDenied(err) || deniedPull.MatchString(err.Error())) {
-		return fmt.Errorf("%w; %s", r.plain(err), loginHint(named, login))
+	if err == nil {
+		defer body.Close()
+		err = readPull(body, ref, time.Now, progress)
 	}
 	if err != nil {
-		return err
+		err = login.explain(r.plain(err), isDenied(err) || deniedPull.MatchString(err.Error()))
 	}
-	defer body.Close()
-	return readPull(body, ref, time.Now, progress)
+	return login, err
 }
 
 // deniedPull matches the refusals that Docker reports as a missing image or as its own failure.

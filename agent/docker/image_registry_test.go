@@ -201,7 +201,7 @@ func TestPrivateImages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, c.auth)
 			t.Setenv("PATH", n.config+":"+os.Getenv("PATH"))
-			digest, hint := n.publish("private/app", "1", "one"), "run `docker login "+n.Host+"`"
+			digest, hint := n.publish("private/app", "1", "one"), "run `orch registry login "+n.Host+"`"
 			if err := n.prepare("private/app:1@" + digest); err == nil || !strings.Contains(err.Error(), hint) {
 				t.Errorf("a pull without credentials: %v", err)
 			}

@@ -10,12 +10,13 @@ import (
 
 // tag gives an image that is named by tag and digest its tag, which Docker omits after a pull by digest. With it, this
 // node can resolve the tag while the registry is down. A task doesn't need the tag, so a failure is only logged.
-func (r *Runtime) tag(ctx context.Context, ref string, justPulled bool) {
+// pulledWith is the login with which the image was just pulled, or nil if it was here already.
+func (r *Runtime) tag(ctx context.Context, ref string, pulledWith *login) {
 	name, digest, isPinned := strings.Cut(ref, "@")
 	if !isPinned {
 		return
 	}
-	ok, err := r.shouldTag(ctx, name, digest, justPulled)
+	ok, err := r.shouldTag(ctx, name, digest, pulledWith)
 	if ok {
 		err = r.docker.ImageTag(ctx, ref, name)
 		r.forgetImage(name)
@@ -28,7 +29,7 @@ func (r *Runtime) tag(ctx context.Context, ref string, justPulled bool) {
 // shouldTag reports whether name should point to digest on this node. A local build is never replaced. An existing tag
 // is moved, or an implied "latest" added, only if the registry agrees: the digest may come from a rollback or from the
 // playbook. The registry is only asked right after a pull, so that it never delays a task whose image is here.
-func (r *Runtime) shouldTag(ctx context.Context, name, digest string, justPulled bool) (bool, error) {
+func (r *Runtime) shouldTag(ctx context.Context, name, digest string, pulledWith *login) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	tag, err := reference.ParseNormalizedNamed(name)
@@ -41,13 +42,13 @@ func (r *Runtime) shouldTag(ctx context.Context, name, digest string, justPulled
 		return false, err
 	case own.origin == originNone && !reference.IsNameOnly(tag):
 		return true, nil
-	case !justPulled, own.origin == originBuilt, slices.Contains(own.digests, digest):
+	case pulledWith == nil, own.origin == originBuilt, slices.Contains(own.digests, digest):
 		return false, nil
 	case own.origin == originUnknown:
-		if found, err := r.isPublished(ctx, tag, own.digest()); !found {
+		if found, err := r.isPublished(ctx, tag, *pulledWith, own.digest()); !found {
 			return false, err
 		}
 	}
-	current, err := r.registryDigest(ctx, tag, true)
+	current, err := r.registryDigest(ctx, tag, *pulledWith, true)
 	return current.GetDigest() == digest, err
 }

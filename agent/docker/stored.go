@@ -57,7 +57,7 @@ func (r *Runtime) provideImage(ctx context.Context, t *task.Task, progress func(
 		return err
 	}
 	if ref == nil {
-		return r.ensureImage(ctx, t.Spec.Image, t.Spec.Pull, progress)
+		return r.ensureImage(ctx, t.Stack, t.Spec.Image, t.Spec.Pull, progress)
 	}
 	defer r.loader.Watch(ref.Id, t.Spec.Image, progress)()
 	if err := r.LoadImage(ctx, ref); err != nil {

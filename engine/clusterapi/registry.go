@@ -5,27 +5,78 @@ import (
 	"errors"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/security/audit"
+	"orch/engine/security/ca"
+	"orch/engine/security/registry"
 )
 
-// PutRegistryLogin implements apiconnect.ClusterServiceHandler.
+// PutRegistryLogin creates or replaces the login for a registry and a pattern of stacks.
 func (s *Server) PutRegistryLogin(
-	context.Context, *connect.Request[api.PutRegistryLoginRequest],
+	ctx context.Context, r *connect.Request[api.PutRegistryLoginRequest],
 ) (*connect.Response[api.PutRegistryLoginResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.ErrUnsupported)
+	host, stacks, err := describeLogin(ctx, r.Msg.Host, r.Msg.Stacks)
+	if err != nil {
+		return nil, err
+	}
+	if err := registry.Check(r.Msg.Credential); err != nil {
+		return nil, invalid("%v", err)
+	}
+	login, err := registry.Seal(s.Key, host, stacks, r.Msg.Credential)
+	if err != nil {
+		return nil, connect.NewError(connect.CodeInternal, err)
+	}
+	login.By = ca.From(ctx).ID
+	replaced := s.Store.View().RegistryLogin(host, stacks) != nil
+	put := &api.Command_PutRegistryLogin{PutRegistryLogin: login}
+	if _, err := s.propose(ctx, &api.Command{Kind: put}); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&api.PutRegistryLoginResponse{Replaced: replaced}), nil
 }
 
-// ListRegistryLogins implements apiconnect.ClusterServiceHandler.
+// ListRegistryLogins returns all logins without their passwords.
 func (s *Server) ListRegistryLogins(
 	context.Context, *connect.Request[api.ListRegistryLoginsRequest],
 ) (*connect.Response[api.ListRegistryLoginsResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.ErrUnsupported)
+	out := &api.ListRegistryLoginsResponse{}
+	for _, login := range s.Store.View().RegistryLogins() {
+		login = proto.CloneOf(login)
+		login.Sealed = nil
+		out.Logins = append(out.Logins, login)
+	}
+	return connect.NewResponse(out), nil
 }
 
-// DeleteRegistryLogin implements apiconnect.ClusterServiceHandler.
+// DeleteRegistryLogin removes the login for a registry and a pattern of stacks.
 func (s *Server) DeleteRegistryLogin(
-	context.Context, *connect.Request[api.DeleteRegistryLoginRequest],
+	ctx context.Context, r *connect.Request[api.DeleteRegistryLoginRequest],
 ) (*connect.Response[api.DeleteRegistryLoginResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.ErrUnsupported)
+	host, stacks, err := describeLogin(ctx, r.Msg.Host, r.Msg.Stacks)
+	if err != nil {
+		return nil, err
+	}
+	gone := &api.RemoveRegistryLogin{Host: host, Stacks: stacks}
+	remove := &api.Command_RemoveRegistryLogin{RemoveRegistryLogin: gone}
+	if _, err := s.propose(ctx, &api.Command{Kind: remove}); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&api.DeleteRegistryLoginResponse{}), nil
+}
+
+// describeLogin parses the host and the pattern of a request, and puts them into its audit entry.
+func describeLogin(ctx context.Context, address, pattern string) (host, stacks string, err error) {
+	host, badHost := registry.ParseHost(address)
+	stacks, badPattern := registry.ParsePattern(pattern)
+	if err := errors.Join(badHost, badPattern); err != nil {
+		return "", "", invalid("%v", err)
+	}
+	entry := &api.AuditEntry{About: "registry " + host}
+	if stacks != "" {
+		entry.Detail = "for stacks " + stacks
+	}
+	audit.Describe(ctx, entry)
+	return host, stacks, nil
 }

@@ -17,15 +17,15 @@ const connectWithin = 2 * time.Second
 
 // tag is an image that services name without a digest.
 type tag struct {
-	image, pull string
-	services    []*api.ServiceSpec
+	stack, image, pull string
+	services           []*api.ServiceSpec
 }
 
 // addService adds a service to the entry for its tag.
-func addService(tags []*tag, svc *api.ServiceSpec) []*tag {
+func addService(tags []*tag, stack string, svc *api.ServiceSpec) []*tag {
 	i := slices.IndexFunc(tags, func(t *tag) bool { return t.image == svc.Task.Image && t.pull == svc.Task.Pull })
 	if i < 0 {
-		i, tags = len(tags), append(tags, &tag{image: svc.Task.Image, pull: svc.Task.Pull})
+		i, tags = len(tags), append(tags, &tag{stack: stack, image: svc.Task.Image, pull: svc.Task.Pull})
 	}
 	tags[i].services = append(tags[i].services, svc)
 	return tags
@@ -44,7 +44,7 @@ func (b *Builder) resolve(ctx context.Context, old *api.StackSpec, d *Draft) err
 			continue
 		}
 		if kept := spec.Kept(old, svc); kept != "" && !(retry && kept == svc.Task.Image) {
-			d.kept = addService(d.kept, svc)
+			d.kept = addService(d.kept, d.Release.Stack, svc)
 			svc.Task.Image = kept
 			continue
 		}
@@ -55,7 +55,7 @@ func (b *Builder) resolve(ctx context.Context, old *api.StackSpec, d *Draft) err
 			svc.Task.Image = d.planned[planned].Resolved
 			continue
 		}
-		tags = addService(tags, svc)
+		tags = addService(tags, d.Release.Stack, svc)
 	}
 	if len(tags) == 0 {
 		return nil

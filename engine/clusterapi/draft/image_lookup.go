@@ -47,8 +47,9 @@ func (b *Builder) lookUp(ctx context.Context, t *tag, nodes []*api.Node, before 
 
 // askAbout returns what nodes know about a tag. Only the first node asks the registry; the others do if it fails.
 func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, unmetered bool) []answer {
+	login := b.loginFor(ctx, t)
 	var fit []*api.Node
-	for _, n := range nodes {
+	for _, n := range login.prefer(nodes) {
 		if len(fit) < maxResolvers && spec.Fits(t.services[0], n) {
 			fit = append(fit, n)
 		}
@@ -56,8 +57,14 @@ func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, unmet
 	answers := make([]answer, len(fit))
 	var work sync.WaitGroup
 	start := func(i int, localOnly bool) {
-		q := &api.ImageQuery{Image: t.image, Pull: t.pull, LocalOnly: localOnly, Unmetered: unmetered}
-		work.Go(func() { answers[i] = b.askNode(ctx, fit[i], q) })
+		q := &api.ImageQuery{Image: t.image, Pull: t.pull, LocalOnly: localOnly, Unmetered: unmetered, Stack: t.stack}
+		var withheld error
+		q.Credential, withheld = login.credentialFor(fit[i])
+		work.Go(func() {
+			if answers[i] = b.askNode(ctx, fit[i], q); withheld != nil && answers[i].image.GetProblem() != "" {
+				answers[i].image.Problem += "; " + withheld.Error()
+			}
+		})
 	}
 	for i := range fit {
 		start(i, i > 0)

@@ -1,0 +1,50 @@
+package engines
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/internal/wake"
+)
+
+const (
+	// loginTimeout is short, because every pull waits for the answer, even that of a public image.
+	loginTimeout = 3 * time.Second
+	// The engines are asked loginRounds times, loginPause apart, while they don't know the node's task.
+	loginRounds = 4
+	loginPause  = 500 * time.Millisecond
+)
+
+// RegistryLogin returns the cluster's login for a registry and a stack that this node has a task of, or nil if there is
+// none.
+func (s *Set) RegistryLogin(ctx context.Context, host, stack string) (*api.RegistryCredential, error) {
+	brief := *s
+	brief.Timeout = loginTimeout
+	var found *api.RegistryCredential
+	ask := func(ctx context.Context, c Client) error {
+		r, err := c.GetRegistryCredential(ctx,
+			connect.NewRequest(&api.GetRegistryCredentialRequest{Host: host, Stack: stack}))
+		if err == nil {
+			found = r.Msg.Credential
+		}
+		return err
+	}
+	lags := func(f Failure) bool { return connect.CodeOf(f.Err) == connect.CodeFailedPrecondition }
+	for round := 1; ; round++ {
+		err := brief.Call(ctx, ask)
+		var failed Failures
+		switch {
+		case !errors.As(err, &failed):
+			return found, err
+		case failed.All(connect.CodeUnimplemented):
+			return nil, errors.New("the engines are too old to store logins; `orch upgrade` upgrades them")
+		case round == loginRounds || !slices.ContainsFunc(failed, lags) || !wake.Sleep(ctx, loginPause):
+			return nil, err
+		}
+	}
+}

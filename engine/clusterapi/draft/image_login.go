@@ -1,0 +1,55 @@
+package draft
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/security/ca"
+	"orch/engine/security/registry"
+	"orch/engine/security/seal"
+	"orch/engine/state"
+)
+
+// tagLogin is the login with which nodes resolve a tag.
+type tagLogin struct {
+	view  state.View
+	key   seal.Key
+	stack string
+	row   *api.RegistryLogin // nil: the stack has none for the tag's registry
+	// The caller may not deploy the stack, so its request must not bring the login to a node that couldn't ask for it.
+	restricted bool
+}
+
+func (b *Builder) loginFor(ctx context.Context, t *tag) tagLogin {
+	v := b.View()
+	row := registry.Select(v.RegistryLogins(), registry.HostOf(t.image), t.stack)
+	return tagLogin{v, b.Key, t.stack, row, row != nil && !registry.MayDeploy(v, ca.From(ctx), t.stack)}
+}
+
+func (l tagLogin) isWithheldFrom(n *api.Node) bool {
+	return l.restricted && !registry.Runs(l.view, n.Id, l.stack)
+}
+
+// prefer returns nodes with those first that may have the login.
+func (l tagLogin) prefer(nodes []*api.Node) []*api.Node {
+	var with, without []*api.Node
+	for _, n := range nodes {
+		if l.isWithheldFrom(n) {
+			without = append(without, n)
+		} else {
+			with = append(with, n)
+		}
+	}
+	return slices.Concat(with, without)
+}
+
+// credentialFor returns the credential for a query to a node, or why the node doesn't get it.
+func (l tagLogin) credentialFor(n *api.Node) (*api.RegistryCredential, error) {
+	if l.isWithheldFrom(n) {
+		return nil, fmt.Errorf("the cluster's login for %s was not used, because you may not deploy stack %s and "+
+			"the node doesn't run it", l.row.Host, l.stack)
+	}
+	return registry.Open(l.key, l.row)
+}

@@ -1,0 +1,108 @@
+package registry
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/distribution/reference"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/internal/dockerlogin"
+	"orch/internal/lazyregexp"
+	"orch/internal/sizelimit"
+)
+
+const (
+	// maxPassword is the size of the longest password or token in bytes. Those of cloud providers have a few KiB.
+	maxPassword = 16 << 10
+	// maxName is the length of the longest host, user name or pattern.
+	maxName = 255
+)
+
+// PasswordLimit is the limit for reading a password.
+var PasswordLimit = sizelimit.Limit{Max: maxPassword, Hint: "check that it is only the password or token"}
+
+const hub = "docker.io"
+
+// ParseHost returns a registry's address as it is in the names of images. Like `docker login`, it accepts a URL, and
+// index.docker.io for docker.io.
+func ParseHost(address string) (string, error) {
+	if strings.Contains(address, "@") { // the error must not repeat a password
+		return "", errors.New("a registry's address can't contain @: give only its host, such as ghcr.io")
+	}
+	if len(address) > maxName {
+		return "", fmt.Errorf("a registry's address has at most %d characters", maxName)
+	}
+	bare := strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(address), "https://"), "http://")
+	host, path, _ := strings.Cut(bare, "/")
+	if host == "index."+hub {
+		host = hub
+	}
+	isValid := HostOf(host+"/a/b") == host && host != ""
+	if _, port, err := net.SplitHostPort(host); err == nil {
+		n, err := strconv.ParseUint(port, 10, 16)
+		isValid = isValid && err == nil && n > 0
+	}
+	switch path = strings.TrimSuffix(path, "/"); {
+	case !isValid:
+		return "", fmt.Errorf("invalid registry %q: use the host that the names of its images start with, "+
+			"such as ghcr.io or 10.0.0.5:5000, or docker.io for Docker Hub", address)
+	case path != "" && path != "v1" && path != "v2":
+		return "", fmt.Errorf("invalid registry %q: a login applies to a whole registry, so use %s", address, host)
+	}
+	return host, nil
+}
+
+// HostOf returns the registry that Docker pulls an image from, or "" if the name is invalid.
+func HostOf(image string) string {
+	named, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return ""
+	}
+	return reference.Domain(named)
+}
+
+var wildcardPattern = lazyregexp.New(`^[a-z0-9*?-]*[*?][a-z0-9*?-]*$`)
+
+// ParsePattern returns a pattern of stacks as it is stored, where "" matches all.
+func ParsePattern(pattern string) (string, error) {
+	switch {
+	case strings.Trim(pattern, "*") == "":
+		return "", nil
+	case spec.IsName(pattern), len(pattern) <= maxName && wildcardPattern.MatchString(pattern):
+		return pattern, nil
+	}
+	return "", fmt.Errorf("invalid stack pattern %q: use a name, or a pattern with * and ? such as shop-*", pattern)
+}
+
+// Check returns an error unless a credential is a user name with a password, an identity token, or a helper. The error
+// contains neither the password nor the token.
+func Check(c *api.RegistryCredential) error {
+	secret := c.GetPassword() + c.GetIdentityToken()
+	switch {
+	case c.GetHelper() != "" && secret+c.Username != "":
+		return errors.New("a login with a credential helper has no user name or password")
+	case c.GetHelper() != "":
+		return dockerlogin.CheckHelper(c.Helper)
+	case strings.TrimSpace(secret) == "":
+		return errors.New("the password is empty")
+	case c.Password != "" && c.IdentityToken != "":
+		return errors.New("a login has a password or an identity token, not both")
+	case len(secret) > maxPassword:
+		return &sizelimit.Error{Limit: PasswordLimit, Name: "the password", Size: int64(len(secret))}
+	case !utf8.ValidString(secret):
+		return errors.New("the password is not text in UTF-8: " + PasswordLimit.Hint)
+	case c.Username == "" && c.Password != "":
+		return errors.New("a password needs a user name")
+	case len(c.Username) > maxName, !utf8.ValidString(c.Username), strings.Contains(c.Username, ":"),
+		strings.ContainsFunc(c.Username, unicode.IsControl): // it may be USER:PASSWORD
+		return fmt.Errorf("invalid user name: use at most %d characters, without colons or control characters", maxName)
+	}
+	return nil
+}

@@ -1,0 +1,60 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/security/access"
+	"orch/engine/security/ca"
+	"orch/engine/security/seal"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// Runs reports whether a node, given by id, has a task of a stack that hasn't ended. Such a node may have the stack's
+// logins.
+func Runs(v state.View, node, stack string) bool {
+	return slices.ContainsFunc(v.TasksOn(node), func(t *api.Task) bool {
+		of, _ := spec.SplitServiceID(t.ServiceId)
+		return of == stack && state.Live(t)
+	})
+}
+
+// MayDeploy reports whether a caller could put a stack's tasks on any node, and with them its logins. Others can plan
+// the stack too, with constraints that select a node which they control.
+func MayDeploy(v state.View, id ca.Identity, stack string) bool {
+	if id.Role == ca.Operator && !id.Local {
+		if role := v.Operator(id.ID).GetRole(); role != api.RoleAdmin && role != api.RoleDeploy {
+			return false
+		}
+	}
+	return access.MayChange(v, id, stack) == nil
+}
+
+// Server gives nodes the credentials for their pulls.
+type Server struct {
+	View func() state.View
+	Key  seal.Key
+}
+
+// GetRegistryCredential is the method of ImageService. A follower may not know the caller's task yet, and then neither
+// a login that was stored just before it. So without a task it refuses instead of saying that there is no login, and
+// the node asks another engine.
+func (s Server) GetRegistryCredential(
+	ctx context.Context, r *connect.Request[api.GetRegistryCredentialRequest],
+) (*connect.Response[api.GetRegistryCredentialResponse], error) {
+	v := s.View()
+	if !Runs(v, ca.From(ctx).ID, r.Msg.Stack) {
+		return nil, connect.NewError(connect.CodeFailedPrecondition,
+			fmt.Errorf("this node has no task of stack %q", r.Msg.Stack))
+	}
+	c, err := Open(s.Key, Select(v.RegistryLogins(), r.Msg.Host, r.Msg.Stack))
+	if err != nil {
+		return nil, connect.NewError(connect.CodeDataLoss, err)
+	}
+	return connect.NewResponse(&api.GetRegistryCredentialResponse{Credential: c}), nil
+}
