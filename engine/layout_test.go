@@ -25,6 +25,7 @@ var may = map[string][]string{
 	"internal/atomicfile":   {},
 	"internal/bytesize":     {},
 	"internal/imagearchive": {},
+	"internal/dockerlogin":  {},
 	"internal/lazyregexp":   {},
 	"internal/post":         {},
 	"internal/sizelimit":    {},
@@ -84,8 +85,12 @@ var may = map[string][]string{
 	"engine/security/audit":  {"engine/api", "engine/state", "engine/security/ca"},
 	"engine/security/ca":     {},
 	"engine/security/login":  {"engine/security/access", "engine/api"},
-	"engine/security/seal":   {},
-	"engine/security/sops":   {"engine/security/seal"},
+	"engine/security/registry": {
+		"engine/api", "engine/spec", "engine/state", "engine/security/access", "engine/security/ca",
+		"engine/security/seal", "internal/dockerlogin",
+	},
+	"engine/security/seal": {},
+	"engine/security/sops": {"engine/security/seal"},
 
 	"engine/membership/datadir":    {"engine/api", "engine/security/ca", "engine/state"},
 	"engine/membership/enginepool": {"engine/security/ca"},
@@ -138,6 +143,7 @@ var may = map[string][]string{
 	},
 
 	"engine/clusterapi": {
+		"engine/security/registry",
 		"engine/clusterapi/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/control/status",
 		"engine/security/ca", "engine/security/seal", "engine/control/reconcile", "engine/control/schedule",
@@ -147,6 +153,7 @@ var may = map[string][]string{
 		"engine/monitor/event", "engine/api/logcursor", "engine/clusterapi/draft", "engine/security/audit",
 	},
 	"engine/clusterapi/draft": {
+		"engine/security/ca", "engine/security/registry",
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/simulate",
 		"engine/security/seal", "engine/security/sops", "engine/volume/place", "internal/spelling",
 	},
@@ -189,7 +196,7 @@ var may = map[string][]string{
 	"agent/detached":            {},
 	"agent/docker": {
 		"engine/api", "agent/task", "agent/taskfiles", "agent/locks", "agent/proctree", "agent/taskcopy",
-		"agent/engines", "agent/image",
+		"internal/dockerlogin", "agent/engines", "agent/image",
 	},
 	"agent/engines": {"engine/api", "engine/api/apiconnect"},
 	"agent/image": {

@@ -74,6 +74,9 @@ if has route; then
 else
 	rm routed.star
 fi
+if has registry; then
+	printf 'the password' | orch registry login 127.0.0.1:9 --username ci --password-stdin
+fi
 if says undelete orch volume --help; then
 	printf first | orch secret create shared -
 	orch run -d rotated.star --set stack=one
