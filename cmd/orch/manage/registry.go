@@ -74,7 +74,7 @@ Amazon ECR do, use --exec and install the credential helper on every node.`,
 		},
 	}
 	from.add(cmd)
-	cmd.Flags().StringVar(&pattern, "stack", "", "only for stacks that match this `pattern`, such as 'shop-*'")
+	cmd.Flags().StringVar(&pattern, "stack", "", "only for stacks that match this `pattern`")
 	return cmd
 }
 

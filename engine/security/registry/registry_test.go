@@ -16,7 +16,8 @@ func TestParseHost(t *testing.T) {
 		"docker.io": hub, "index.docker.io": hub, "https://index.docker.io/v1/": hub, "GHCR.io/": "ghcr.io",
 		"http://10.0.0.5:5000/v2": "10.0.0.5:5000", "localhost": "localhost", "n1:5000": "n1:5000",
 		"[::1]:5000": "[::1]:5000",
-		"":           "", "nginx": "", "ghcr.io/acme": "", "a b.io": "", "ghcr.io:": "", "ghcr.io:70000": "", "*.io": "",
+
+		"": "", "nginx": "", "ghcr.io/acme": "", "a b.io": "", "ghcr.io:": "", "ghcr.io:70000": "", "*.io": "",
 		"ftp://ghcr.io": "", "https://ann:hunter2@ghcr.io": "", strings.Repeat("a.", 200) + "io": "",
 	} {
 		got, err := ParseHost(address)
