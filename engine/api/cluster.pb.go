@@ -10099,7 +10099,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\xf6A\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\xe6A\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
@@ -10109,9 +10109,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"FindImages\x12\x1a.orch.v1.FindImagesRequest\x1a\x1b.orch.v1.FindImagesResponse\"\x06ҵ\x18\x02\b\x02\x12J\n" +
 	"\tBeginPush\x12\x19.orch.v1.BeginPushRequest\x1a\x1a.orch.v1.BeginPushResponse\"\x06ҵ\x18\x02\b\x03\x12R\n" +
 	"\tPushLayer\x12\x19.orch.v1.PushLayerRequest\x1a\x1a.orch.v1.PushLayerResponse\"\n" +
-	"ҵ\x18\x06\b\x030\x018\x01(\x010\x01\x12t\n" +
-	"\vCommitImage\x12\x1b.orch.v1.CommitImageRequest\x1a\x1c.orch.v1.CommitImageResponse\"(ҵ\x18$\b\x03\x1a \n" +
-	"\x04push\x12\x18an image of stack $stack0\x01\x12M\n" +
+	"ҵ\x18\x06\b\x030\x018\x01(\x010\x01\x12d\n" +
+	"\vCommitImage\x12\x1b.orch.v1.CommitImageRequest\x1a\x1c.orch.v1.CommitImageResponse\"\x18ҵ\x18\x14\b\x03\x1a\x10\n" +
+	"\x04push\x12\ban image0\x01\x12M\n" +
 	"\n" +
 	"ListImages\x12\x1a.orch.v1.ListImagesRequest\x1a\x1b.orch.v1.ListImagesResponse\"\x06ҵ\x18\x02\b\x02\x12Y\n" +
 	"\x0ePlanImagePrune\x12\x1e.orch.v1.PlanImagePruneRequest\x1a\x1f.orch.v1.PlanImagePruneResponse\"\x06ҵ\x18\x02\b\x02\x12a\n" +

@@ -89,7 +89,6 @@ else
 fi
 if has build; then
 	orch run -d built.star
-	printf password | orch registry login 127.0.0.1:9 --username ci --password-stdin
 else
 	rm built.star image.sh
 fi
