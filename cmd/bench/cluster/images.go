@@ -179,7 +179,7 @@ func lostEngine(ctx context.Context, l *laptop, f *figures) error {
 
 // unchangedSource deploys from source, empties the laptop's Docker, and deploys again.
 func unchangedSource(ctx context.Context, l *laptop, f *figures) error {
-	if _, err := l.orch(ctx, "run"); err != nil {
+	if _, err := l.orch(ctx, "run", "--yes"); err != nil {
 		return err
 	}
 	if _, err := docker(ctx, l.host, "image", "prune", "--all", "--force"); err != nil {

@@ -11,6 +11,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 
@@ -35,7 +36,7 @@ stack(param("stack", default = "app"), services = [service(
 `
 
 // laptop is an operator's machine beside a cluster of three engines. It has the source of an app, whose image is a
-// base and a top layer with a real program: orch's binary.
+// base and a top layer with a real program, which happens to be the registry's.
 type laptop struct {
 	host    *testhosts.Host
 	cluster *orch
@@ -66,9 +67,11 @@ func newLaptop(ctx context.Context, set *testhosts.Set, binary string, baseSize 
 	if _, err := l.command(ctx, "context", "import", "bench", file); err != nil {
 		return nil, err
 	}
-	return l, errors.Join(
+	path, _ := exec.LookPath(registryProgram) // ReadFile reports its absence
+	program, err := os.ReadFile(path)
+	return l, errors.Join(err,
 		os.MkdirAll(filepath.Join(source, "app"), 0o755),
-		os.Link(o.binary, filepath.Join(source, "app", "program")),
+		os.WriteFile(filepath.Join(source, "app", "program"), program, 0o755),
 		os.WriteFile(filepath.Join(source, "Dockerfile"), []byte("FROM "+baseImage+"\nCOPY app /app\n"), 0o644),
 		os.WriteFile(filepath.Join(l.dir, "app.star"), []byte(appPlaybook), 0o644),
 		l.importImage(ctx, baseImage, baseSize))
