@@ -137,8 +137,8 @@ func (a *Archive) image(l listed, known []*Image) (*Image, error) {
 	if slices.ContainsFunc(known, func(other *Image) bool { return other.ID == config.ID }) {
 		return nil, nil
 	}
-	if len(l.Layers) != len(config.DiffIDs) {
-		return nil, fmt.Errorf("the archive lists %d layers for an image that has %d", len(l.Layers), len(config.DiffIDs))
+	if n := len(config.DiffIDs); len(l.Layers) != n {
+		return nil, fmt.Errorf("the archive lists %d layers for an image that has %d", len(l.Layers), n)
 	}
 	image := &Image{Config: config}
 	for _, name := range l.Layers {

@@ -104,7 +104,8 @@ func TestProgressRenewsPatience(t *testing.T) {
 	impatient := patient
 	impatient.patience = 0
 	attempts := int64(0)
-	err := newPusher(nil, Request{}, impatient).persist(t.Context(), func(_ context.Context, reached func(int64)) error {
+	p := newPusher(nil, Request{}, impatient)
+	err := p.persist(t.Context(), func(_ context.Context, reached func(int64)) error {
 		attempts++
 		reached(min(attempts, 10))
 		return errNoLeader
