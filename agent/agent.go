@@ -13,12 +13,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"orch/agent/dataplane"
 	"orch/agent/dataplane/endpoints"
 	"orch/agent/docker"
 	"orch/agent/engines"
 	"orch/agent/health"
 	"orch/agent/image"
+	"orch/agent/image/clean"
 	"orch/agent/process"
 	"orch/agent/session"
 	"orch/agent/tunnel"
@@ -58,6 +61,7 @@ type Agent struct {
 	worker    *worker.Worker
 	docker    *docker.Runtime
 	images    *image.Background
+	cleaner   *clean.Cleaner
 	process   *process.Runtime
 	volumes   *volume.Keeper
 	transfers *transfer.Node
@@ -81,6 +85,7 @@ func New(cfg Config) (*Agent, error) {
 		RemoteDocker: !docker.Local(), Changed: a.stale.Set, Logger: cfg.Logger,
 	})
 	own := docker.Config{Cluster: cfg.Cluster, Node: cfg.Name, Engines: a.engines, Logger: cfg.Logger}
+	own.Ledger = clean.Open(filepath.Join(cfg.Dir, "images.json"), cfg.Logger)
 	if n := a.plane.Networks(); n != nil {
 		own.Plane = n
 	}
@@ -91,6 +96,7 @@ func New(cfg Config) (*Agent, error) {
 	a.images = image.NewBackground(image.BackgroundConfig{
 		Engines: a.engines, Runtime: a.docker, Dir: cfg.Dir, Logger: cfg.Logger,
 	})
+	a.cleaner = &clean.Cleaner{Ledger: own.Ledger, Docker: a.docker, Kept: a.keptImages, Logger: cfg.Logger}
 	a.process, err = process.New(process.Config{
 		Cluster: cfg.Cluster, Dir: filepath.Join(cfg.Dir, "process"), Logger: cfg.Logger,
 	})
@@ -129,6 +135,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	work.Go(func() { a.plane.ServeBulk(ctx, a.transfers.Serve) })
 	work.Go(func() { a.images.Run(ctx) })
 	work.Go(func() { a.tunnels.Run(ctx) })
+	work.Go(func() { a.cleaner.Run(ctx) })
 	known := make(chan struct{})
 	work.Go(func() { a.askRuntimes(ctx, known) })
 	work.Go(func() { a.renewCredentials(ctx) })
@@ -154,6 +161,18 @@ func (a *Agent) Run(ctx context.Context) error {
 		Facts: facts, Observed: a.plane.Observed,
 		Membership: a.cfg.Membership, Refused: a.cfg.Refused, Connected: a.connected.Store, Logger: a.cfg.Logger,
 	})
+}
+
+// keptImages asks the leader which images this node must not remove.
+func (a *Agent) keptImages(ctx context.Context) (kept *api.ListKeptImagesResponse, err error) {
+	err = a.engines.Call(ctx, func(ctx context.Context, c engines.Client) error {
+		r, err := c.ListKeptImages(ctx, connect.NewRequest(&api.ListKeptImagesRequest{}))
+		if err == nil {
+			kept = r.Msg
+		}
+		return err
+	})
+	return kept, err
 }
 
 // Move replaces the address at which other hosts reach this one.

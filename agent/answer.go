@@ -29,6 +29,12 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 			return &api.Answer{Error: err.Error()}
 		}
 		return &api.Answer{}
+	case *api.Ask_Images:
+		images, err := a.cleaner.Answer(ctx, k.Images)
+		if err != nil {
+			return &api.Answer{Error: err.Error()}
+		}
+		return &api.Answer{Images: images}
 	case *api.Ask_Volumes:
 		answer, err := a.volumes.Answer(ctx, k.Volumes)
 		if err != nil {

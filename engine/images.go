@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/image"
+	"orch/engine/image/keep"
 	"orch/engine/image/layerfile"
 	"orch/engine/membership/datadir"
 	"orch/engine/membership/quorum"
@@ -32,7 +33,7 @@ func (e *Engine) openImages() {
 	}
 	dir := e.cfg.Folder.Dir
 	e.images = &image.Service{
-		ID: e.id, View: e.store.View, Leads: e.serving.Load, Logger: e.cfg.Logger,
+		ID: e.id, View: e.store.View, Leads: e.serving.Load, Logger: e.cfg.Logger, KeptImages: e.keptImages,
 		Files: &layerfile.Store{
 			Dir: filepath.Join(dir, datadir.Layers), Room: func() (uint64, error) { return layerfile.DiskRoom(dir) },
 		},
@@ -55,6 +56,13 @@ func (e *Engine) openImages() {
 			return e.dispatcher.Ask(ctx, node, query)
 		},
 	}
+}
+
+// keptImages serves ListKeptImages. Its policy has the request forwarded to the leader.
+func (e *Engine) keptImages(
+	context.Context, *connect.Request[api.ListKeptImagesRequest],
+) (*connect.Response[api.ListKeptImagesResponse], error) {
+	return connect.NewResponse(keep.OnNodes(e.store.View())), nil
 }
 
 // announcedWithImages returns the engines' announcements, and marks those that must copy layers before they may vote.

@@ -110,6 +110,7 @@ var may = map[string][]string{
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/security/ca",
 		"engine/image/layerfile", "internal/imagearchive",
 	},
+	"engine/image/keep":      {"engine/api", "engine/state", "engine/clusterapi/draft"},
 	"engine/image/layerfile": {"engine/api/layerchunk", "internal/imagearchive"},
 	"engine/image/prefetch":  {"engine/api", "engine/spec", "engine/state", "engine/control/loop"},
 
@@ -145,6 +146,7 @@ var may = map[string][]string{
 	"engine/clusterapi": {
 		"engine/security/registry",
 		"engine/clusterapi/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
+		"engine/image/keep",
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/control/status",
 		"engine/security/ca", "engine/security/seal", "engine/control/reconcile", "engine/control/schedule",
 		"engine/membership/enroll", "engine/store/backup", "engine/membership/datadir", "engine/control/rollout",
@@ -168,6 +170,7 @@ var may = map[string][]string{
 
 	"agent": {
 		"engine/api", "engine/api/apiconnect", "agent/*", "agent/dataplane/endpoints", "agent/volume/transfer",
+		"agent/image/clean",
 	},
 	"agent/dataplane":           {"engine/api", "agent/dataplane/*", "agent/task"},
 	"agent/dataplane/accesslog": {"agent/logfile", "agent/task"},
@@ -196,9 +199,10 @@ var may = map[string][]string{
 	"agent/detached":            {},
 	"agent/docker": {
 		"engine/api", "agent/task", "agent/taskfiles", "agent/locks", "agent/proctree", "agent/taskcopy",
-		"internal/dockerlogin", "agent/engines", "agent/image",
+		"internal/dockerlogin", "agent/engines", "agent/image", "agent/image/clean",
 	},
-	"agent/engines": {"engine/api", "engine/api/apiconnect"},
+	"agent/engines":     {"engine/api", "engine/api/apiconnect"},
+	"agent/image/clean": {"engine/api", "agent/image"},
 	"agent/image": {
 		"engine/api", "engine/api/layerchunk", "agent/engines", "agent/locks", "agent/task", "internal/imagearchive",
 	},
@@ -314,6 +318,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/control/data.go":   nil,
 	"engine/control/pass.go":   nil,
 	"engine/volume/operation":  nil,
+	"engine/image/keep":        nil,
 	"engine/certs":             nil,
 	"engine/clusterapi/rotate": {"context"}, // package draft takes one
 	"engine/membership/quorum": nil,

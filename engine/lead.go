@@ -15,6 +15,7 @@ import (
 	"orch/engine/control"
 	"orch/engine/control/loop"
 	"orch/engine/control/probe"
+	"orch/engine/image/keep"
 	"orch/engine/image/prefetch"
 	"orch/engine/membership/datadir"
 	"orch/engine/membership/enroll"
@@ -82,6 +83,7 @@ func (e *Engine) loops() []loop.Loop {
 		{Name: "the alerts' loop", Run: alerts.Run},
 		{Name: "the prefetching of images", Run: prefetches.Run},
 		loop.Steps("the secrets' loop", rotate.Planner{Key: e.key}.Next, &api.SecretRotation{}, &api.Release{}),
+		loop.Steps("the images' loop", keep.Next, &api.Image{}, &api.Release{}, &api.Version{}, &api.Stack{}),
 		loop.Steps("the volumes' loop", volume.Next, &api.Cluster{}, &api.Volume{}, &api.Node{}, &api.Stack{}),
 		loop.Steps("the moves' loop", operation.Next, &api.Volume{}, &api.Task{}, &api.Node{}, &api.Stack{}),
 	}

@@ -28,6 +28,7 @@ type traits struct {
 	unrouted bool // this host has no route to the default bridge
 	// elsewhere is set if the daemon's data folder isn't on this host, as orch sees it.
 	elsewhere bool
+	root      string // that folder
 
 	containerd bool   // it keeps images in the containerd store
 	platform   string // see platformOf
@@ -91,8 +92,8 @@ func (r *Runtime) traits(ctx context.Context, maxAge time.Duration) (traits, err
 		return t, fmt.Errorf("cannot read Docker's settings: %w", r.plain(err))
 	}
 	t = traitsOf(v, info)
-	if info.DockerRootDir != "" {
-		_, err := os.Stat(info.DockerRootDir)
+	if t.root = info.DockerRootDir; t.root != "" {
+		_, err := os.Stat(t.root)
 		t.elsewhere = errors.Is(err, fs.ErrNotExist)
 	}
 	// Podman creates a bridge with its first container, and a remote daemon may be behind the default route.

@@ -21,11 +21,12 @@ func (r *Runtime) ensureImage(ctx context.Context, stack, ref, pull string, prog
 	if ref == "" {
 		return errors.New("a task on runtime docker needs an image")
 	}
-	unlock, err := r.busy.Lock(ctx, "image "+ref)
+	unlock, err := r.lockImage(ctx, ref)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	r.cfg.Ledger.Use(ref)
 	if pull != api.PullAlways || pinned(ref) {
 		isNew := !r.hasSeen(ref)
 		_, found, err := r.image(ctx, ref)
@@ -40,10 +41,12 @@ func (r *Runtime) ensureImage(ctx context.Context, stack, ref, pull string, prog
 		}
 	}
 	r.forgetImage(ref)
+	pulled := r.recordPull(ctx, ref)
 	login, err := r.pull(ctx, stack, ref, progress)
 	if err != nil {
 		return fmt.Errorf("cannot pull image %q: %w", ref, r.plain(err))
 	}
+	pulled()
 	r.tag(ctx, ref, &login)
 	_, _, err = r.image(ctx, ref)
 	return err

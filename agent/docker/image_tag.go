@@ -18,7 +18,9 @@ func (r *Runtime) tag(ctx context.Context, ref string, pulledWith *login) {
 	}
 	ok, err := r.shouldTag(ctx, name, digest, pulledWith)
 	if ok {
-		err = r.docker.ImageTag(ctx, ref, name)
+		if err = r.docker.ImageTag(ctx, ref, name); err == nil {
+			r.recordTag(ctx, ref, name)
+		}
 		r.forgetImage(name)
 	}
 	if err != nil {

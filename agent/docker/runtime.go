@@ -18,6 +18,7 @@ import (
 
 	"orch/agent/engines"
 	"orch/agent/image"
+	"orch/agent/image/clean"
 	"orch/agent/locks"
 	"orch/agent/task"
 	"orch/agent/taskfiles"
@@ -36,6 +37,8 @@ type Config struct {
 	// Plane, if set, connects networks across hosts and resolves the names of
 	// services. Otherwise networks are local to this host, and Docker resolves names.
 	Plane Plane
+	// Ledger, if set, records the images that the runtime loads or pulls.
+	Ledger *clean.Ledger
 }
 
 // Plane is the part of the data plane that Docker's networks need.

@@ -79,11 +79,12 @@ func (r *Runtime) restoreImage(ctx context.Context, t *task.Task) error {
 
 // LoadImage loads an image that the cluster stores, unless this node has it. Only then does it need an engine.
 func (r *Runtime) LoadImage(ctx context.Context, ref *api.ImageRef) error {
-	unlock, err := r.busy.Lock(ctx, "image "+image.Tag(ref.Id))
+	unlock, err := r.lockImage(ctx, image.Tag(ref.Id))
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	r.cfg.Ledger.Use(image.Tag(ref.Id))
 	if found, err := r.HasImage(ctx, ref.Id); found || err != nil {
 		return err
 	}
@@ -94,9 +95,11 @@ func (r *Runtime) LoadImage(ctx context.Context, ref *api.ImageRef) error {
 	if err != nil {
 		return task.OfHost(r.plain(err))
 	}
+	r.cfg.Ledger.Fetching()
 	if err := r.loader.Load(ctx, ref, is.platform); err != nil {
 		return err
 	}
+	r.cfg.Ledger.Loaded(ref.Id)
 	if found, err := r.HasImage(ctx, ref.Id); found || err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ var announcers = []struct {
 		"run", "deploy", "rollback", "run-once", "plan", "build", "rebalance", "ui",
 		"cluster autolock", "cluster ca rotate", "cluster login off", "cluster login set", "cluster token",
 		"cluster ui link", "cluster ui off", "cluster ui on",
+		"image prune",
 		"job cancel", "job run",
 		"node activate", "node demote", "node drain", "node label", "node pause", "node promote", "node rm",
 		"operator add", "operator rm",
@@ -70,7 +71,7 @@ var announcers = []struct {
 		"secret inspect", "secret ls", "secret recipient", "secret watch",
 		"service inspect", "service logs", "service ls", "service ps",
 		"stack ls", "stack playbook", "stack ps", "stack releases",
-		"volume export", "volume inspect", "volume ls", "webhook ls",
+		"volume export", "volume inspect", "volume ls", "webhook ls", "image ls",
 	}},
 	// These work with files and texts on this machine.
 	{nil, []string{

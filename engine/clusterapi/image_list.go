@@ -1,31 +1,112 @@
 package clusterapi
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"slices"
+	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
 )
 
-// ListImages implements apiconnect.ClusterServiceHandler.
+// nodeImagesTimeout is how long a node may take to list its images.
+const nodeImagesTimeout = 15 * time.Second
+
+// ListImages returns the stored images with their releases and copies, and the images that nodes have pulled.
 func (s *Server) ListImages(
-	context.Context, *connect.Request[api.ListImagesRequest],
+	ctx context.Context, r *connect.Request[api.ListImagesRequest],
 ) (*connect.Response[api.ListImagesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.ErrUnsupported)
+	v, stack := s.Store.View(), r.Msg.Stack
+	images := v.Images()
+	if stack != "" {
+		// `orch build` pushes images before their stack exists.
+		if images = v.ImagesOf(stack); len(images) == 0 && v.Stack(stack) == nil {
+			return nil, notFound(v, "stack", stack)
+		}
+	}
+	out := &api.ListImagesResponse{Engines: uint32(len(v.Engines()))}
+	holders := s.Images.Holders(ctx, images)
+	var onNodes []*api.NodeImage
+	onNodes, out.Silent = s.nodeImages(ctx, v)
+	nodes, refs := map[string][]string{}, imageRefs(v, stack)
+	for _, image := range onNodes {
+		nodes[image.Key] = append(nodes[image.Key], image.Node)
+		if !strings.HasPrefix(image.Key, "sha256:") && (stack == "" || refs[image.Key]) {
+			out.Pulled = append(out.Pulled, image)
+		}
+	}
+	for i, image := range images {
+		listed := &api.ListedImage{Image: imageSummary(image), Nodes: nodes[image.Id]}
+		listed.Names, listed.Releases = imageUsers(v, image)
+		for _, id := range holders[i] {
+			listed.Engines = append(listed.Engines, cmp.Or(v.Node(id).GetName(), id))
+		}
+		slices.Sort(listed.Engines)
+		out.Images = append(out.Images, listed)
+	}
+	slices.SortStableFunc(out.Images, func(a, b *api.ListedImage) int {
+		return cmp.Or(cmp.Compare(a.Image.Stack, b.Image.Stack),
+			b.Image.PushedAt.AsTime().Compare(a.Image.PushedAt.AsTime()))
+	})
+	return connect.NewResponse(out), nil
 }
 
-// PlanImagePrune implements apiconnect.ClusterServiceHandler.
-func (s *Server) PlanImagePrune(
-	context.Context, *connect.Request[api.PlanImagePruneRequest],
-) (*connect.Response[api.PlanImagePruneResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.ErrUnsupported)
+// nodeImages returns the images that orch has put on nodes, sorted by node, and the nodes that didn't answer.
+func (s *Server) nodeImages(ctx context.Context, v state.View) (all []*api.NodeImage, silent []string) {
+	ctx, cancel := context.WithTimeout(ctx, nodeImagesTimeout)
+	defer cancel()
+	nodes := slices.SortedFunc(slices.Values(v.Nodes()), func(a, b *api.Node) int {
+		return cmp.Compare(a.Name, b.Name)
+	})
+	answers, errs := askAll(ctx, s.Nodes, nodes, func() *api.Ask {
+		return &api.Ask{What: &api.Ask_Images{Images: &api.NodeImagesQuery{}}}
+	})
+	for i, n := range nodes {
+		if errs[i] != nil {
+			silent = append(silent, n.Name)
+		}
+		for _, image := range answers[i].GetImages() {
+			image.Node = n.Name
+			all = append(all, image)
+		}
+	}
+	return all, silent
 }
 
-// PruneImages implements apiconnect.ClusterServiceHandler.
-func (s *Server) PruneImages(
-	context.Context, *connect.Request[api.PruneImagesRequest],
-) (*connect.Response[api.PruneImagesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.ErrUnsupported)
+// imageRefs returns the images that a stack's kept releases name.
+func imageRefs(v state.View, stack string) map[string]bool {
+	refs := map[string]bool{}
+	for _, r := range v.Releases(stack) {
+		for _, svc := range spec.Programs(r.Spec).Services {
+			refs[svc.Task.GetImage()] = true
+		}
+	}
+	return refs
+}
+
+// imageUsers returns the names of the builds that have an image as their result, and the releases that name it.
+func imageUsers(v state.View, image *api.Image) (names []string, releases []uint64) {
+	isImage := func(i *api.PlatformImage) bool { return i.Id == image.Id }
+	for _, r := range v.Releases(image.Stack) {
+		for _, svc := range spec.Programs(r.Spec).Services {
+			if slices.ContainsFunc(svc.Task.GetImages(), isImage) {
+				names, releases = append(names, spec.BuildName(svc.Task.Build)), append(releases, r.Number)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), slices.Compact(releases)
+}
+
+// imageSummary returns an image without its configuration, which may have the values of build arguments.
+func imageSummary(image *api.Image) *api.Image {
+	return &api.Image{
+		Stack: image.Stack, Id: image.Id, Platform: image.Platform, Layers: image.Layers, Sources: image.Sources,
+		BuiltAt: image.BuiltAt, PushedAt: image.PushedAt,
+	}
 }

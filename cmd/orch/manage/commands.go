@@ -10,6 +10,6 @@ func Commands() cli.Commands {
 		"stats": statsCommand, "metrics": metricsCommand, "stack": stackCommand, "service": serviceCommand,
 		"job": jobCommand, "secret": secretCommand, "config": configCommand, "rollout": rolloutCommand,
 		"network": networkCommand, "volume": volumeCommand, "route": routeCommand, "ui": uiCommand,
-		"status": statusCommand, "rollback": rollbackCommand, "registry": registryCommand,
+		"status": statusCommand, "rollback": rollbackCommand, "image": imageCommand, "registry": registryCommand,
 	}
 }

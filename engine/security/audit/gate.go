@@ -97,6 +97,8 @@ func onlyReads(query *api.Ask) bool {
 	switch q := query.What.(type) {
 	case *api.Ask_Traffic, *api.Ask_Check, *api.Ask_Image, *api.Ask_Address, *api.Ask_Usage:
 		return true
+	case *api.Ask_Images:
+		return len(q.Images.GetRemove()) == 0
 	case *api.Ask_Volumes:
 		return proto.Equal(q.Volumes, &api.VolumeQuery{Sizes: q.Volumes.GetSizes(), Progress: q.Volumes.GetProgress()})
 	}

@@ -1,0 +1,99 @@
+package clean
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/distribution/reference"
+)
+
+const (
+	// unusedFor is how long an unused image stays on a disk that has room.
+	unusedFor = 7 * 24 * time.Hour
+	// fullAt is the fraction of a disk from which on it counts as full.
+	fullAt = 0.8
+)
+
+// Entry is an image that orch has loaded or pulled.
+type Entry struct {
+	Key string `json:"key"` // the id of a stored image, or the name by which it was pulled
+	// ID is Docker's id of a pulled image. A stored image has none here, as it is found by its tag.
+	ID     string    `json:"id,omitempty"`
+	Names  []string  `json:"names"` // the references that orch has created
+	UsedAt time.Time `json:"used_at"`
+
+	uses int // how often tasks have asked for it since the agent started
+}
+
+func (e Entry) isSame(other Entry) bool {
+	return e.ID == other.ID && (e.ID != "" || e.Key == other.Key)
+}
+
+// Image is an image in Docker.
+type Image struct {
+	ID           string
+	Names        []string // its tags and digests, as Name returns them
+	Size         uint64   // bytes
+	HasContainer bool     // of anyone, running or not
+}
+
+// Name returns the one reference under which Docker lists what ref names: "nginx:latest" or "nginx@sha256:...".
+func Name(ref string) string {
+	named, err := reference.ParseDockerRef(ref)
+	if err != nil {
+		return ref
+	}
+	return reference.FamiliarString(named)
+}
+
+// candidate is an entry whose image Docker still has.
+type candidate struct {
+	Entry
+	image Image
+	kept  bool
+}
+
+// match finds the images of entries, and returns the entries that have none. needed has the names of the images that
+// the stacks' current and previous releases use.
+func match(entries []Entry, images []Image, needed map[string]bool) (found []candidate, gone []Entry) {
+	for _, e := range entries {
+		isOwn := func(name string) bool { return slices.Contains(e.Names, name) }
+		i := slices.IndexFunc(images, func(image Image) bool {
+			return image.ID == e.ID || e.ID == "" && slices.ContainsFunc(image.Names, isOwn)
+		})
+		if i < 0 {
+			gone = append(gone, e)
+			continue
+		}
+		// Removing a stored image's tag leaves all other tags alone. Removing a digest may take those of the same
+		// repository with it, so a pulled image that someone else has named is not touched at all.
+		kept := images[i].HasContainer || slices.ContainsFunc(images[i].Names, func(name string) bool {
+			return needed[name] || e.ID != "" && !isOwn(name)
+		})
+		found = append(found, candidate{e, images[i], kept})
+	}
+	return found, gone
+}
+
+// ownNames returns the references to remove, tags first: Docker removes the digests along with the last tag.
+func (c candidate) ownNames() []string {
+	names := slices.DeleteFunc(slices.Clone(c.image.Names), func(n string) bool { return !slices.Contains(c.Names, n) })
+	slices.SortStableFunc(names, func(a, b string) int { return strings.Count(a, "@") - strings.Count(b, "@") })
+	return names
+}
+
+// next returns the index of the image to remove next, or -1. diskUse is the fraction of the disk that is in use. As
+// images share layers, only measuring it again tells what a removal has freed.
+func next(all []candidate, now time.Time, diskUse float64) int {
+	oldest := -1
+	for i, c := range all {
+		if !c.kept && (oldest < 0 || c.UsedAt.Before(all[oldest].UsedAt)) {
+			oldest = i
+		}
+	}
+	if oldest >= 0 && diskUse < fullAt && now.Sub(all[oldest].UsedAt) < unusedFor {
+		return -1
+	}
+	return oldest
+}

@@ -1,0 +1,136 @@
+package manage
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
+	"orch/cmd/internal/term"
+	"orch/engine/api"
+	"orch/internal/bytesize"
+)
+
+func imageCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "image", Short: "List images and remove unused ones",
+		Long: `The engines store the images that playbooks build (` + "`orch doc build`" + `). Nodes load
+those, and pull all others from registries. Both remove unused images
+automatically.`,
+	}
+	cmd.AddCommand(imageLs(), imagePrune())
+	return cmd
+}
+
+func imageLs() *cobra.Command {
+	var output string
+	cmd := &cobra.Command{
+		Use: "ls [STACK]", Short: "List images with their releases and copies", Args: cli.UpTo(1),
+		Long: `List the images that the engines store, newest first for each stack, and then
+those that orch has pulled from registries.
+
+SIZE is uncompressed, and includes layers that images share. RELEASES lists the
+kept releases that use a stored image; a pulled image is "in use" if a prune
+would leave it. ENGINES and NODES count the complete copies; -o wide names them.`,
+	}
+	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+		request := &api.ListImagesRequest{Stack: strings.Join(args, "")}
+		r, err := client.ListImages(cmd.Context(), connect.NewRequest(request))
+		switch {
+		case err != nil:
+			return err
+		case output == "json":
+			return cli.PrintMessage(cmd, r.Msg)
+		}
+		defer printSilentNodes(cmd, r.Msg.Silent)
+		return imageTable(r.Msg).Print(cmd, output)
+	})
+	cli.OutputFlag(cmd, &output)
+	return cmd
+}
+
+func imageTable(r *api.ListImagesResponse) *cli.Table {
+	t := &cli.Table{Header: []string{
+		"ID", "STACK", "IMAGE", "SIZE", "RELEASES", "ENGINES", "NODES", "PLATFORM", "PUSHED", "ON ENGINES", "ON NODES",
+		"NOTE",
+	}}
+	t.Compact = &cli.Compact{
+		Columns: t.Header[:7], Shorten: []string{"STACK", "IMAGE", "RELEASES"}, Note: "NOTE", NotePrefix: "Image ",
+	}
+	list := func(names []string) string { return cmp.Or(strings.Join(names, ","), "-") }
+	for _, l := range r.Images {
+		note := ""
+		if len(l.Engines) == 0 {
+			note = "no engine that answered has all of its layers; see `orch doctor`."
+		}
+		t.Add(shortImageID(l.Image.Id), l.Image.Stack, list(l.Names), bytesize.Short(imageSize(l.Image)),
+			list(numberRanges(l.Releases)), fmt.Sprintf("%d/%d", len(l.Engines), r.Engines), fmt.Sprint(len(l.Nodes)),
+			l.Image.Platform, cli.Ago(l.Image.PushedAt), list(l.Engines), list(l.Nodes), note)
+	}
+	pulled := map[string][]*api.NodeImage{}
+	for _, image := range r.Pulled {
+		pulled[image.Key] = append(pulled[image.Key], image)
+	}
+	for _, key := range slices.Sorted(maps.Keys(pulled)) {
+		nodes, size, use := []string{}, uint64(0), "-"
+		for _, image := range pulled[key] {
+			if nodes, size = append(nodes, image.Node), max(size, image.Size); image.Kept {
+				use = "in use"
+			}
+		}
+		nodes = slices.Compact(nodes)
+		id, name := splitImageKey(key)
+		t.Add(id, "-", name, bytesize.Short(size), use, "-", fmt.Sprint(len(nodes)), "-", "-", "-", list(nodes), "")
+	}
+	return t
+}
+
+// splitImageKey returns the short id or digest and the name in the key of a node's image, or "-" for each.
+func splitImageKey(key string) (id, name string) {
+	if strings.HasPrefix(key, "sha256:") {
+		return shortImageID(key), "-"
+	}
+	name, digest, _ := strings.Cut(key, "@")
+	return cmp.Or(shortImageID(digest), "-"), name
+}
+
+func shortImageID(id string) string { return cli.ShortID(strings.TrimPrefix(id, "sha256:")) }
+
+// imageSize returns the uncompressed size of an image in bytes.
+func imageSize(image *api.Image) (size uint64) {
+	for _, layer := range image.Layers {
+		size += layer.Size
+	}
+	return size
+}
+
+// numberRanges returns ascending numbers as ranges: "1-3", "7".
+func numberRanges(numbers []uint64) (ranges []string) {
+	for len(numbers) > 0 {
+		n := 1
+		for n < len(numbers) && numbers[n] == numbers[n-1]+1 {
+			n++
+		}
+		text := fmt.Sprint(numbers[0])
+		if n > 1 {
+			text += fmt.Sprint("-", numbers[n-1])
+		}
+		ranges, numbers = append(ranges, text), numbers[n:]
+	}
+	return ranges
+}
+
+// printSilentNodes names the nodes whose images are missing from a list.
+func printSilentNodes(cmd *cobra.Command, nodes []string) {
+	if len(nodes) > 0 {
+		fmt.Fprint(cmd.ErrOrStderr(), term.Paragraph(fmt.Sprintf("The images on %s %s are not included. A node "+
+			"can't answer while it or its Docker is down, or if it runs an older orch; see `orch node ls`.",
+			cli.Plural(len(nodes), "node"), strings.Join(nodes, ", ")), 80))
+	}
+}

@@ -1,0 +1,23 @@
+package draft
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// RollbackTargets returns the specs that a rollback of a stack, or of one of its services, would deploy if it named no
+// release.
+func RollbackTargets(v state.View, stack string) []*api.ServiceSpec {
+	var all []*api.ServiceSpec
+	if number, err := earlier(v, stack); err == nil {
+		all = slices.Clone(v.Release(stack, number).GetSpec().GetServices())
+	}
+	for _, svc := range v.ServicesOf(stack) {
+		if r, err := earlierService(v, svc.Id); err == nil {
+			all = append(all, declared(r, svc.Name))
+		}
+	}
+	return all
+}

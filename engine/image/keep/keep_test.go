@@ -1,0 +1,166 @@
+package keep_test
+
+import (
+	"encoding/hex"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"pgregory.net/rapid"
+
+	"orch/engine/api"
+	"orch/engine/image/keep"
+	"orch/engine/simulate"
+	"orch/engine/simulate/simtest"
+)
+
+// cluster is a simulated cluster with a stack "s". Its images are named "a", "b" and so on; "bad" never starts.
+type cluster struct {
+	*simulate.World
+	t    require.TestingT
+	last string // the image of the newest release that succeeded
+	runs int32
+}
+
+func newCluster(t require.TestingT) *cluster {
+	c := &cluster{World: simtest.New(), t: t}
+	require.NoError(t, c.NodeUp(&api.Node{Id: "n", Name: "n", Facts: &api.NodeFacts{Os: "linux", Arch: "amd64"}}))
+	c.Break("build:.@bad", "exit 1", -1, -1)
+	return c
+}
+
+func id(name string) string {
+	return "sha256:" + (hex.EncodeToString([]byte(name)) + strings.Repeat("0", 64))[:64]
+}
+
+func names(ids []string) string {
+	var all []string
+	for _, id := range ids {
+		name, _ := hex.DecodeString(strings.TrimPrefix(id, "sha256:"))
+		all = append(all, strings.TrimRight(string(name), "\x00"))
+	}
+	return strings.Join(all, " ")
+}
+
+func stack(image string, replicas int32) *api.StackSpec {
+	return &api.StackSpec{Name: "s", Services: []*api.ServiceSpec{{
+		Name: "app", Mode: api.ModeReplicated, Replicas: replicas,
+		Update: &api.RolloutPolicy{Monitor: durationpb.New(5 * time.Second)},
+		Task: &api.TaskSpec{
+			Runtime: api.RuntimeDocker, Image: "build:.@" + image, Build: &api.BuildSpec{Context: "."},
+			Images: []*api.PlatformImage{{Platform: "linux/amd64", Id: id(image)}},
+		},
+	}}}
+}
+
+// do carries out a step, and then the leader's loop. A step is an image to deploy, "+IMAGE" to push one, "scale",
+// "stop", "remove" or a duration.
+func (c *cluster) do(step string) {
+	deploy := func(s *api.StackSpec) {
+		require.NoError(c.t, c.PushImages(s))
+		_, err := c.Apply(s, "run")
+		require.NoError(c.t, err)
+		require.NoError(c.t, c.Advance(20*time.Minute))
+	}
+	d, err := time.ParseDuration(step)
+	switch {
+	case err == nil:
+		require.NoError(c.t, c.Advance(d))
+	case step[0] == '+':
+		row := &api.Image{Stack: "s", Id: id(step[1:])}
+		_, err := c.Propose(&api.Command{Kind: &api.Command_PutImage{PutImage: row}})
+		require.NoError(c.t, err)
+	case step == "scale":
+		c.runs++
+		deploy(stack(c.last, 2+c.runs%2))
+	case step == api.StackStop, step == api.StackRemove:
+		require.NoError(c.t, c.SetStack("s", step))
+		require.NoError(c.t, c.Advance(time.Minute))
+	default:
+		if deploy(stack(step, 1)); step != "bad" {
+			st := c.State.View().Stack("s")
+			require.Equal(c.t, st.Release, st.StableRelease, c.Show())
+			c.last = step
+		}
+	}
+	commands, _ := keep.Next(c.State.View(), c.Now)
+	for _, command := range commands {
+		_, err := c.Propose(command)
+		require.NoError(c.t, err)
+	}
+}
+
+func (c *cluster) stored() (ids []string) {
+	for _, image := range c.State.View().Images() {
+		ids = append(ids, image.Id)
+	}
+	return ids
+}
+
+func TestKept(t *testing.T) {
+	for _, tc := range []struct{ steps, engines, nodes string }{
+		{"+a 23h", "a", ""},
+		{"+a 24h", "", ""},
+		{"+a 23h +a 23h", "a", ""},
+		{"a b c 25h", "a b c", "b c"},
+		{"a b c scale scale scale", "a b c", "b c"},
+		{"a b c bad bad bad", "a b bad c", "b bad c"},
+		{"a b bad bad c scale", "a b bad c", "b c"},
+		{"a b c stop 25h", "a b c", "b c"},
+		{"a b remove", "a b", ""},
+		{"a b remove 25h", "", ""},
+		{"a b c d e f g h i j k l 25h", "c d e f g h i j k l", "k l"},
+	} {
+		t.Run(tc.steps, func(t *testing.T) {
+			c := newCluster(t)
+			for step := range strings.FieldsSeq(tc.steps) {
+				c.do(step)
+			}
+			require.Equal(t, tc.engines, names(c.stored()))
+			kept := keep.OnNodes(c.State.View())
+			require.Equal(t, tc.nodes, names(kept.Ids))
+			require.Empty(t, kept.Refs)
+		})
+	}
+}
+
+func TestNodesKeepSidecarsAndRegistryImages(t *testing.T) {
+	c, s := newCluster(t), stack("a", 0)
+	s.Services[0].Task.Sidecars = []*api.Sidecar{{
+		Name: "proxy", Start: "before", Restart: "alone",
+		Task: &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "nginx:1"},
+	}}
+	require.NoError(t, c.PushImages(s))
+	_, err := c.Apply(s, "run")
+	require.NoError(t, err)
+	require.Equal(t, []string{"nginx:1"}, keep.OnNodes(c.State.View()).Refs)
+}
+
+// The loop leaves what releases name, has nothing more to do until the time that it returns, and does have then.
+func TestNextProperties(t *testing.T) {
+	steps := rapid.SampledFrom(strings.Fields("a b c scale +a +x +y 1h 13h"))
+	rapid.Check(t, func(t *rapid.T) {
+		c := newCluster(t)
+		c.do("a")
+		for _, step := range rapid.SliceOfN(steps, 1, 14).Draw(t, "steps") {
+			c.do(step)
+			v := c.State.View()
+			for id := range v.NamedImages("s") {
+				require.Contains(t, c.stored(), id)
+			}
+			require.Subset(t, c.stored(), keep.OnNodes(v).Ids)
+			commands, wake := keep.Next(v, c.Now)
+			require.Empty(t, commands)
+			if wake.IsZero() {
+				require.Len(t, c.stored(), len(v.NamedImages("s")))
+				continue
+			}
+			early, _ := keep.Next(v, wake.Add(-time.Nanosecond))
+			due, _ := keep.Next(v, wake)
+			require.Empty(t, early)
+			require.NotEmpty(t, due)
+		}
+	})
+}
