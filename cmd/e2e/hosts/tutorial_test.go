@@ -44,7 +44,7 @@ func TestTutorial(t *testing.T) {
 	// Apart from the drained node below, these are all differences between the page and what runs.
 	for old, replacement := range map[string]string{
 		tutorialSubnet:          subnet,
-		"postgres:17":           loadTutorialImages(w, page),
+		"postgres:17":           l.loadImages(page),
 		"$ orch route settings": "$ orch route settings " + l.startCA(subnet+"1"),
 	} {
 		if !strings.Contains(page, old) {
@@ -74,12 +74,13 @@ func TestTutorial(t *testing.T) {
 	e2e.Says(t, e2e.Read(t, filepath.Join(l.dir, "feeds.sql")), "Tutorials") // the row that the reader has added
 }
 
-// loadTutorialImages gives all hosts the page's images, as no registry may be reachable. Miniflux is built in the
-// page's versions. PostgreSQL is this machine's, and the name of its image is returned.
-func loadTutorialImages(w *e2e.World, page string) (postgres string) {
-	docker := func(h *testhosts.Host, args ...string) {
+// loadImages provides the page's public images, as no registry may be reachable. The laptop gets Miniflux, built in the
+// page's versions. The hosts get this machine's PostgreSQL, and the name of its image is returned.
+func (l *laptop) loadImages(page string) (postgres string) {
+	w := l.World
+	docker := func(host string, args ...string) {
 		cmd := exec.CommandContext(w.Context(), args[0], args[1:]...)
-		cmd.Env = append(os.Environ(), "DOCKER_HOST=unix://"+h.Docker)
+		cmd.Env = append(os.Environ(), "DOCKER_HOST="+host)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			w.Fatalf("%s: %v\n%s", args, err, out)
 		}
@@ -90,32 +91,31 @@ func loadTutorialImages(w *e2e.World, page string) (postgres string) {
 	}
 	installed := filepath.Dir(filepath.Dir(servers[len(servers)-1]))
 	postgres = "postgres:" + filepath.Base(installed)
-	docker(w.Hosts[0], "sh", "-e", "testdata/postgres-image.sh", postgres, installed)
+	first := "unix://" + w.Hosts[0].Docker
+	docker(first, "sh", "-e", "testdata/postgres-image.sh", postgres, installed)
 
 	cache, err := os.UserCacheDir()
 	e2e.Must(w.T, err)
 	archive := filepath.Join(w.Dir, "images.tar")
-	save := []string{"docker", "save", "-o", archive, postgres}
-	for _, m := range regexp.MustCompile(`(?m)^\+?IMAGE = "(miniflux/miniflux:(.*))"`).FindAllStringSubmatch(page, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^\+?FROM (miniflux/miniflux:(.*))`).FindAllStringSubmatch(page, -1) {
 		kept := filepath.Join(cache, "orch", "test", "miniflux-"+m[2])
-		docker(w.Hosts[0], "sh", "-e", "testdata/miniflux-image.sh", m[1], m[2], kept)
-		save = append(save, m[1])
+		docker(l.docker, "sh", "-e", "testdata/miniflux-image.sh", m[1], m[2], kept)
 	}
-	docker(w.Hosts[0], save...)
+	docker(first, "docker", "save", "-o", archive, postgres)
 	for _, h := range w.Hosts[1:] {
-		docker(h, "docker", "load", "-i", archive)
+		docker("unix://"+h.Docker, "docker", "load", "-i", archive)
 	}
 	return postgres
 }
 
-// laptop is the reader's machine: an empty folder, orch in the PATH, and an SSH key that the hosts accept.
+// laptop is the reader's machine: an empty folder, orch in the PATH, Docker, and an SSH key that the hosts accept.
 type laptop struct {
 	*e2e.World
-	home, dir string
+	home, dir, docker string
 }
 
 func newLaptop(w *e2e.World) *laptop {
-	l := &laptop{World: w, home: w.TempDir(), dir: w.TempDir()}
+	l := &laptop{World: w, home: w.TempDir(), dir: w.TempDir(), docker: ownDocker(w.T)}
 	l.write(filepath.Join(l.home, ".ssh", "id_ed25519"), e2e.Read(w.T, w.KeyFile()))
 	return l
 }
@@ -123,7 +123,11 @@ func newLaptop(w *e2e.World) *laptop {
 func (l *laptop) write(path, text string) string {
 	l.Helper()
 	e2e.Must(l.T, os.MkdirAll(filepath.Dir(path), 0o700))
-	e2e.Must(l.T, os.WriteFile(path, []byte(text), 0o600))
+	mode := os.FileMode(0o600)
+	if strings.HasPrefix(path, l.dir) {
+		mode = 0o644 // as an editor saves it: the image's user has to read it
+	}
+	e2e.Must(l.T, os.WriteFile(path, []byte(text), mode))
 	return path
 }
 
@@ -170,7 +174,7 @@ func (l *laptop) run(step e2e.Step) string {
 		cmd.Dir, cmd.WaitDelay = l.dir, time.Second
 		cmd.Env = []string{
 			"HOME=" + l.home, "USER=reader", "ORCH_HOME=" + filepath.Join(l.home, "orch"),
-			"PATH=" + filepath.Dir(l.Program()) + ":/usr/bin:/bin",
+			"PATH=" + filepath.Dir(l.Program()) + ":" + os.Getenv("PATH"), "DOCKER_HOST=" + l.docker,
 		}
 		output, _ = cmd.CombinedOutput() // the exit code tells
 		code, mismatch = cmd.ProcessState.ExitCode(), step.Check(string(output), varies)
