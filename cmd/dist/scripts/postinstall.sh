@@ -4,7 +4,8 @@
 set -e
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
-	if systemctl is-active --quiet orch.service && systemctl show -p ExecStart orch.service | grep -q =/usr/bin/orch; then
+	if systemctl is-active --quiet orch.service &&
+		systemctl show -p ExecStart orch.service | grep -q =/usr/bin/orch; then
 		echo "To switch this node to the installed orch, run \`systemctl restart orch\`. Tasks keep running."
 	fi
 fi

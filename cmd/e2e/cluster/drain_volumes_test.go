@@ -49,6 +49,6 @@ stack("shop", services = [service(name, command = ["sh", "-c", count % name.uppe
 	shows("start 2", "logs", "shop/queue")
 	shows(`shop/db +n2 .*moved to node "n1"`, "volume", "ls", "--trash")
 	shows(`volume.move_succeeded +shop/db`, "events")
-	shows("is on n1 already", "volume", "move", "shop/db", "n1")
+	shows("is already on n1", "volume", "move", "shop/db", "n1")
 	f.on("n2", "cluster", "leave")
 }

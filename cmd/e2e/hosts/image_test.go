@@ -125,8 +125,8 @@ func (d *developer) runs(version string, on ...*testhosts.Host) {
 func (d *developer) pruneDocker(host string) {
 	d.Helper()
 	for _, what := range [][]string{{"container", "prune", "-f"}, {"image", "prune", "-af"}} {
-		out, err := exec.CommandContext(d.Context(), "docker", append([]string{"-H", host}, what...)...).CombinedOutput()
-		if err != nil {
+		prune := exec.CommandContext(d.Context(), "docker", append([]string{"-H", host}, what...)...)
+		if out, err := prune.CombinedOutput(); err != nil {
 			d.Fatalf("docker %s: %v\n%s", what, err, out)
 		}
 	}
