@@ -76,7 +76,9 @@ func TestTheNodesLoginIsTheFallback(t *testing.T) {
 		n.rt.SetEngines(engineWith(t, nil, failure))
 		name := "app:1@" + n.publish("app", "1", want)
 		n.write("config.json", "{}")
-		require.ErrorContains(t, n.prepare(name), want)
+		err := n.prepare(name)
+		require.ErrorContains(t, err, want)
+		require.Equal(t, connect.CodeOf(failure) == connect.CodeUnavailable, task.HostFault(err), "%v", err)
 		n.write("config.json", `{"auths": {"`+n.Host+`": {"auth": "`+pair+`"}}}`)
 		n.pull(name)
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/distribution/reference"
 	"github.com/docker/docker/api/types/image"
 
+	"orch/agent/engines"
+	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/lazyregexp"
 )
@@ -108,7 +110,11 @@ func (r *Runtime) pull(ctx context.Context, stack, ref string, progress func(str
 		err = readPull(body, ref, time.Now, progress)
 	}
 	if err != nil {
-		err = login.explain(r.plain(err), isDenied(err) || deniedPull.MatchString(err.Error()))
+		denied := isDenied(err) || deniedPull.MatchString(err.Error())
+		err = login.explain(r.plain(err), denied)
+		if _, isOutage := errors.AsType[engines.Failures](login.unused); denied && isOutage {
+			err = task.OfHost(err) // with the cluster's login, the pull may succeed
+		}
 	}
 	return login, err
 }

@@ -126,6 +126,20 @@ func TestANewEngineVotesOnceItHasTheLayers(t *testing.T) {
 	if c.a.IsBehind(t.Context(), "c") {
 		t.Error("it may not vote with the layer")
 	}
+	c.store(newLayer(3), c.b)
+	c.b.dead.Store(true)
+	if !c.a.IsBehind(t.Context(), "c") {
+		t.Error("it may vote while the holder of a layer is silent")
+	}
+}
+
+func TestADemotedEngineIsNoHolder(t *testing.T) {
+	c := newCluster(t)
+	c.store(newLayer(1), c.b, c.c)
+	c.apply(&api.Command{Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: "b", Role: api.RoleAgent}}})
+	if c.a.MayLeave(t.Context(), "c") == nil {
+		t.Error("the last holder may leave")
+	}
 }
 
 func TestTheOnlyHolderStays(t *testing.T) {

@@ -4,7 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 )
+
+// behindTimeout bounds IsBehind, as the loop that calls it also renews the leader's own announcement.
+const behindTimeout = time.Second
 
 // IsBehind reports whether an engine lacks layers that a voter has. Such an engine must not get a vote yet: it could
 // form a majority that has the row of an image, but not its layers.
@@ -13,13 +17,18 @@ func (s *Service) IsBehind(ctx context.Context, engine string) bool {
 	if len(layers) == 0 {
 		return false
 	}
+	ctx, cancel := context.WithTimeout(ctx, behindTimeout)
+	defer cancel()
+	hasMajority := func(all reports) bool {
+		return len(all.voters().where(func(r report) bool { return r.answered })) >= majority(len(all.voters()))
+	}
 	its := func(all reports) reports { return all.where(func(r report) bool { return r.ID == engine }) }
 	all := s.survey(ctx, layers, func(all reports) bool {
-		answered := all.where(func(r report) bool { return r.answered })
-		return len(its(answered)) > 0 && len(answered.voters()) >= majority(len(all.voters()))
+		return slices.ContainsFunc(its(all), func(r report) bool { return r.answered }) && hasMajority(all)
 	})
 	lacking := its(all).missing(layers)
-	return len(all.voters().missing(lacking)) < len(lacking)
+	// Only a majority can tell that no engine has a layer.
+	return len(lacking) > 0 && !hasMajority(all) || len(all.voters().missing(lacking)) < len(lacking)
 }
 
 // MayLeave returns an error if an engine has layers that a majority of the other voters might lack. An engine that
@@ -30,7 +39,9 @@ func (s *Service) MayLeave(ctx context.Context, engine string) error {
 		return nil
 	}
 	all := s.survey(ctx, layersOf(images...), nil)
-	others := all.voters().where(func(r report) bool { return r.ID != engine })
+	// An engine that was just demoted still votes for a moment, but is about to delete its layers.
+	v := s.View()
+	others := all.voters().where(func(r report) bool { return r.ID != engine && isEngine(v, r.ID) })
 	needed := len(others) - majority(len(others)) + 1
 	for _, image := range images {
 		for _, l := range image.Layers {

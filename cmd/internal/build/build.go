@@ -48,11 +48,33 @@ func Table(results []Result) (table []*api.BuiltImages) {
 }
 
 // Run returns the images of a stack's builds. It builds and pushes those that the store doesn't have.
-func Run(ctx context.Context, store Store, stack *api.StackSpec, o Options) (results []Result, err error) {
-	var jobs []*job
-	sources := map[string]string{}
+func Run(ctx context.Context, store Store, stack *api.StackSpec, o Options) ([]Result, error) {
+	// Commands run before any source is hashed, as they may write into the context of another build.
+	var commands, others []*spec.Build
 	for _, b := range spec.Builds(stack) {
-		j := &job{Options: o, Build: b, store: store, stack: stack.Name, name: spec.BuildName(b.Spec)}
+		if len(b.Spec.Command) > 0 {
+			commands = append(commands, b)
+		} else {
+			others = append(others, b)
+		}
+	}
+	first, err := runAll(ctx, store, stack.Name, commands, o)
+	if err != nil {
+		return nil, err
+	}
+	rest, err := runAll(ctx, store, stack.Name, others, o)
+	if err != nil {
+		return nil, err
+	}
+	return append(first, rest...), nil
+}
+
+func runAll(ctx context.Context, store Store, stack string, builds []*spec.Build, o Options) ([]Result, error) {
+	var jobs []*job
+	var results []Result
+	sources := map[string]string{}
+	for _, b := range builds {
+		j := &job{Options: o, Build: b, store: store, stack: stack, name: spec.BuildName(b.Spec)}
 		if err := j.identify(ctx); err != nil {
 			return nil, j.failed(ctx, err)
 		}

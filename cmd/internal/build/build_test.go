@@ -260,3 +260,14 @@ func TestCommandIsNotRun(t *testing.T) {
 	require.ErrorContains(t, err, "can't run commands")
 	require.NoFileExists(t, filepath.Join(p.dir, "ran"))
 }
+
+func TestCommandsRunBeforeSourcesAreHashed(t *testing.T) {
+	p := newProject(t, tree{"image": archiveOf(t, "amd64")}, "linux/amd64")
+	p.stack = stackOf(&api.BuildSpec{Context: "generated"})
+	p.stack.Services = append(p.stack.Services, &api.ServiceSpec{Name: "tool", Task: &api.TaskSpec{
+		Build: &api.BuildSpec{Command: []string{"sh", "-c", "mkdir generated; cat image"}},
+	}})
+	_, err := Run(t.Context(), &p.memory, p.stack, Options{Dir: p.dir, Log: p})
+	require.ErrorContains(t, err, "Dockerfile", "the context exists by then, and lacks only that")
+	require.DirExists(t, p.dir+"/generated")
+}
