@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Writes the archive of an image without layers, which needs no Docker.
 set -e
 cd "$(mktemp -d)"
