@@ -50,6 +50,12 @@ func (r Repository) Dump(ctx context.Context, id, name string, to io.Writer) err
 	return err
 }
 
+// CheckFile reads one file of a snapshot, which restic compares with its checksum. It takes no lock, so any number of
+// hosts can call it at once without delaying each other. It may fail if the repository is pruned meanwhile.
+func (r Repository) CheckFile(ctx context.Context, id, name string) error {
+	return r.readSnapshot(ctx, id, call{args: []string{"--no-lock", "dump", id, "/" + name}})
+}
+
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }

@@ -33,7 +33,7 @@ func Answer(ctx context.Context, q *api.TargetQuery) ([]*api.BackupWork, error) 
 	case q.Step == api.TargetRead && q.Content == "":
 		return list(ctx, r)
 	case q.Step == api.TargetRead:
-		return nil, r.Dump(ctx, q.Content, restic.DumpName, io.Discard) // restic compares it with its checksum
+		return nil, r.CheckFile(ctx, q.Content, restic.DumpName)
 	case q.Step == api.TargetDelete:
 		return nil, r.Forget(ctx, []string{q.Content})
 	}

@@ -1,0 +1,46 @@
+package probe
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+	"orch/engine/api/repository"
+	"orch/internal/restic"
+	"orch/internal/restic/restictest"
+)
+
+// Nodes read at the same time. One that lists another's lock just before it is released would try to load it for
+// longer than stallTimeout.
+func TestReadingTouchesNoLock(t *testing.T) {
+	restictest.Need(t)
+	s3 := restictest.NewS3(t, nil)
+	var lockRequests atomic.Int32
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.RequestURI, "locks") {
+			lockRequests.Add(1)
+		}
+		s3.ServeHTTP(w, r)
+	}))
+	defer front.Close()
+	do := func(step, content string) ([]*api.BackupWork, error) {
+		return Answer(t.Context(), &api.TargetQuery{Step: step, Content: content, Repository: &api.BackupRepository{
+			Url: "s3:" + front.URL + "/backups/probe", Password: "orch", Access: repository.AccessMessage(s3.Access),
+		}})
+	}
+	written, err := do(api.TargetWrite, "text")
+	require.NoError(t, err)
+	require.NotZero(t, lockRequests.Swap(0), "a write takes a lock")
+
+	_, err = do(api.TargetRead, written[0].Snapshot)
+	require.NoError(t, err)
+	require.Zero(t, lockRequests.Load())
+
+	_, err = do(api.TargetRead, "0123abcd")
+	require.ErrorIs(t, err, restic.ErrNoSnapshot)
+}
