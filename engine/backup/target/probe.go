@@ -22,7 +22,9 @@ const (
 	// would make the remains of a failed attempt block the next one, which has another key.
 	probePassword = "orch"
 
-	readersAtOnce  = 16
+	// By default, an OpenSSH server starts to drop connections while 10 logins are under way (MaxStartups).
+	maxReaders = 8
+
 	connectTimeout = 10 * time.Second
 	askTimeout     = 4 * time.Minute // nodes give up sooner, and say why
 )
@@ -126,7 +128,7 @@ func (p *probe) readEverywhere(ctx context.Context, snapshot string) error {
 	slices.SortFunc(nodes, func(a, b *api.Node) int { return cmp.Compare(a.Name, b.Name) })
 	errs := make([]error, len(nodes))
 	var readers errgroup.Group
-	readers.SetLimit(readersAtOnce)
+	readers.SetLimit(maxReaders)
 	for i, n := range nodes {
 		switch {
 		case n.Id != p.writer.Id && n.Status != api.NodeUp:
