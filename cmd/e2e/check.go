@@ -33,7 +33,7 @@ func Says(t *testing.T, text string, wants ...string) {
 	t.Helper()
 	for _, w := range wants {
 		if !strings.Contains(text, w) {
-			t.Errorf("it does not say %q", w)
+			t.Errorf("%q is missing from:\n%s", w, text)
 		}
 	}
 }

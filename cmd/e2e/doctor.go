@@ -15,12 +15,12 @@ import (
 type Doctor struct {
 	T *testing.T
 	// Command returns a command of orch on a host that isn't affected by the fault.
-	Command func(args ...string) *exec.Cmd
+	Command func(args ...string) *Cmd
 }
 
 // Doctor returns the doctor on a host.
 func (w *World) Doctor(h *testhosts.Host) Doctor {
-	return Doctor{w.T, func(args ...string) *exec.Cmd { return w.Command(h, args...) }}
+	return Doctor{w.T, func(args ...string) *Cmd { return w.Command(h, args...) }}
 }
 
 // Finds waits until the doctor exits with code 1 and prints all causes.

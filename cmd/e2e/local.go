@@ -13,8 +13,8 @@ import (
 // Local runs the real program with a data folder of its own.
 type Local struct {
 	*testing.T
-	Home   string    // the data folder
-	Engine *exec.Cmd // after Start
+	Home   string // the data folder
+	Engine *Cmd   // after Start
 	ended  chan error
 }
 
@@ -38,8 +38,8 @@ func NewLocal(t *testing.T) *Local {
 }
 
 // Command returns a command of orch that runs in the data folder.
-func (c *Local) Command(args ...string) *exec.Cmd {
-	cmd := exec.Command(Orch(), args...)
+func (c *Local) Command(args ...string) *Cmd {
+	cmd := Logged(c.T, exec.Command(Orch(), args...))
 	cmd.Env = append(os.Environ(), "ORCH_HOME="+c.Home, "ORCH_CONTEXT=local")
 	cmd.Dir = c.Home
 	return cmd
@@ -70,7 +70,7 @@ func (c *Local) Start() {
 		c.Fatal(err)
 	}
 	c.ended = make(chan error, 1)
-	go func(cmd *exec.Cmd, ended chan<- error) { ended <- cmd.Wait() }(c.Engine, c.ended)
+	go func(cmd *Cmd, ended chan<- error) { ended <- cmd.Wait() }(c.Engine, c.ended)
 	c.Eventually("the cluster answers", func() bool { return c.Command("cluster", "info").Run() == nil })
 }
 

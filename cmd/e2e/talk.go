@@ -3,7 +3,6 @@ package e2e
 import (
 	"bufio"
 	"io"
-	"os/exec"
 	"strings"
 	"testing"
 )
@@ -11,14 +10,14 @@ import (
 // Talk is a program that answers lines with lines.
 type Talk struct {
 	*testing.T
-	Cmd      *exec.Cmd
+	Cmd      *Cmd
 	In       io.WriteCloser
 	out      *bufio.Reader
 	Problems strings.Builder
 }
 
 // TalkTo starts a program.
-func TalkTo(t *testing.T, cmd *exec.Cmd) *Talk {
+func TalkTo(t *testing.T, cmd *Cmd) *Talk {
 	t.Helper()
 	c := &Talk{T: t, Cmd: cmd}
 	var err error

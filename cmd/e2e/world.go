@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -97,13 +96,13 @@ func (w *World) Program() string { return filepath.Join(w.Dir, "orch") }
 func (w *World) Programs() string { return filepath.Join(w.Dir, "programs") }
 
 // Command returns a command of orch on a host.
-func (w *World) Command(h *testhosts.Host, args ...string) *exec.Cmd {
+func (w *World) Command(h *testhosts.Host, args ...string) *Cmd {
 	return w.CommandFor(w.Context(), h, args...)
 }
 
 // CommandFor is like Command, with a context of its own.
-func (w *World) CommandFor(ctx context.Context, h *testhosts.Host, args ...string) *exec.Cmd {
-	cmd := h.Command(ctx, w.Program(), args...)
+func (w *World) CommandFor(ctx context.Context, h *testhosts.Host, args ...string) *Cmd {
+	cmd := OnFor(ctx, w.T, h, w.Program(), args...)
 	cmd.Env = append(cmd.Env, "ORCH_HOME=/var/lib/orch", "ORCH_CONTEXT=local",
 		"PATH="+w.Programs()+":"+os.Getenv("PATH"))
 	return cmd
@@ -114,11 +113,7 @@ func (w *World) Orch(h *testhosts.Host, args ...string) string {
 	w.Helper()
 	out, err := w.Command(h, args...).Output()
 	if err != nil {
-		said := ""
-		if exit := new(exec.ExitError); errors.As(err, &exit) {
-			said = string(exit.Stderr)
-		}
-		w.Fatalf("orch %s on %s: %v\n%s%s", strings.Join(args, " "), h.Name, err, out, said)
+		w.Fatalf("orch %s on %s: %v", strings.Join(args, " "), h.Name, err)
 	}
 	return string(out)
 }
@@ -129,14 +124,12 @@ func (w *World) Eventually(what string, is func() bool) {
 	if Becomes(Awaited, is) {
 		return
 	}
-	text := ""
 	for _, h := range w.Hosts {
 		for _, args := range [][]string{{"cluster", "info"}, {"node", "ls"}, {"ps", "-a", "-o", "wide"}} {
-			out, _ := w.Command(h, args...).CombinedOutput()
-			text += fmt.Sprintf("%s$ orch %s\n%s", h.Name, strings.Join(args, " "), out)
+			_ = w.Command(h, args...).Run() // for the log
 		}
 	}
-	w.Fatalf("%s: it never came to pass\n%s", what, text)
+	w.Fatalf("%s: it never came to pass", what)
 }
 
 // Ask decodes the JSON that orch prints. It returns false if orch fails.
@@ -232,7 +225,7 @@ func (w *World) Containers(of string, on ...*testhosts.Host) map[string]string {
 	w.Helper()
 	all := map[string]string{}
 	for _, h := range on {
-		out, err := exec.CommandContext(w.Context(), "docker", "-H", "unix://"+h.Docker, "ps", "--no-trunc", "--format",
+		out, err := Command(w.T, "docker", "-H", "unix://"+h.Docker, "ps", "--no-trunc", "--format",
 			"{{.ID}} {{.Names}}").Output()
 		if err != nil {
 			w.Fatal(err)

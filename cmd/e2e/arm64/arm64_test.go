@@ -28,7 +28,7 @@ func emulated(t *testing.T) string {
 	program, script := filepath.Join(dir, "orch-arm64"), filepath.Join(dir, "orch")
 	text := fmt.Sprintf("#!/bin/sh\nexec %s %s \"$@\"\n", shellwords.Quote(qemu), shellwords.Quote(program))
 	require.NoError(t, os.WriteFile(script, []byte(text), 0o700))
-	build := exec.Command("go", "build", "-o", program,
+	build := e2e.Command(t, "go", "build", "-o", program,
 		"-ldflags", "-s -w -X 'orch/playbooks/eval.ownProgram="+script+"'", "orch/cmd/orch")
 	build.Env = append(os.Environ(), "GOOS=linux", "GOARCH=arm64", "CGO_ENABLED=0")
 	out, err := build.CombinedOutput()

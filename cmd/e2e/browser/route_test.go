@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -63,7 +62,7 @@ func TestBrowser(t *testing.T) {
 	for _, args := range [][]string{
 		{"-N", "--empty-password"}, {"-A", "-t", "C,,", "-n", "orch", "-i", root},
 	} {
-		certutil := exec.Command("certutil", append([]string{"-d", "sql:" + trust}, args...)...)
+		certutil := e2e.Command(t, "certutil", append([]string{"-d", "sql:" + trust}, args...)...)
 		if out, err := certutil.CombinedOutput(); err != nil {
 			t.Fatalf("certutil: %v: %s", err, out)
 		}

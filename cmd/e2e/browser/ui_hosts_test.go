@@ -3,7 +3,6 @@ package browser
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -114,12 +113,12 @@ func (p *page) tour(stops []stop) {
 
 // deployScenario turns on the web UI for the admin ann, and deploys the playbooks in testdata through h. Only the blog
 // depends on doomed. It returns the command that waits for the shop's canary.
-func deployScenario(w *e2e.World, h, doomed *testhosts.Host) (canary *exec.Cmd) {
+func deployScenario(w *e2e.World, h, doomed *testhosts.Host) (canary *e2e.Cmd) {
 	w.Helper()
 	for _, host := range w.Hosts {
 		for _, image := range []string{"web:1.4.2", "web:1.5.0", "db:3.1", "blog:5.1", "blog:5.2"} {
 			tag := []string{"-H", "unix://" + host.Docker, "tag", e2e.Image, "acme/" + image}
-			e2e.Must(w.T, exec.CommandContext(w.Context(), "docker", tag...).Run())
+			e2e.Must(w.T, e2e.Command(w.T, "docker", tag...).Run())
 		}
 	}
 	w.Orch(h, "node", "pause", doomed.Name)

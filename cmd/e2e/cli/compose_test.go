@@ -73,10 +73,10 @@ func TestComposeProjects(t *testing.T) {
 	e2e.Requires(t, "docker", "busybox", "redis-server", "pg_ctlcluster")
 	c := e2e.NewLocal(t)
 	image := strings.TrimSuffix(suiteImage(t), "1") + "box"
-	if out, err := exec.Command("sh", "testdata/compose/image.sh", image).CombinedOutput(); err != nil {
+	if out, err := e2e.Command(t, "sh", "testdata/compose/image.sh", image).CombinedOutput(); err != nil {
 		t.Fatalf("cannot make the image: %v\n%s", err, out)
 	}
-	t.Cleanup(func() { e2e.Must(t, exec.Command("docker", "image", "rm", "-f", image).Run()) })
+	t.Cleanup(func() { e2e.Must(t, e2e.Logged(t, exec.Command("docker", "image", "rm", "-f", image)).Run()) })
 	c.Start()
 	port := fmt.Sprint(e2e.FreePort(t))
 	c.Orch("route", "settings", "--http-port", port, "--https-port", fmt.Sprint(e2e.FreePort(t)))

@@ -100,7 +100,7 @@ stack("crash", services = [
 				cmd := exec.CommandContext(ctx, e2e.Orch(), "run", path,
 					"--set", "word="+fmt.Sprint("w", round))
 				cmd.Env = append(os.Environ(), "ORCH_HOME="+c.Home, "ORCH_CONTEXT=local")
-				out, _ := cmd.CombinedOutput() // fails if the engine is killed meanwhile
+				out, _ := e2e.Logged(t, cmd).CombinedOutput() // fails if the engine is killed meanwhile
 				if strings.Contains(string(out), "Stack crash: release ") &&
 					!strings.Contains(string(out), "unchanged") {
 					acknowledged++
@@ -170,7 +170,7 @@ func TestEngineKilledOnDocker(t *testing.T) {
 	c := e2e.NewLocal(t)
 	ref := suiteImage(t)
 	containers := func() []string {
-		out, err := exec.Command("docker", "ps", "-a", "-q", "--filter", "ancestor="+ref).Output()
+		out, err := e2e.Command(t, "docker", "ps", "-a", "-q", "--filter", "ancestor="+ref).Output()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -30,15 +30,20 @@ type person struct {
 }
 
 // sits starts a program in a terminal of 100 by 30 characters.
-func sits(t *testing.T, cmd *exec.Cmd) *person {
+func sits(t *testing.T, cmd *e2e.Cmd) *person {
 	t.Helper()
-	terminal, err := pty.StartWithSize(cmd, &pty.Winsize{Cols: 100, Rows: 30})
+	terminal, err := pty.StartWithSize(cmd.Cmd, &pty.Winsize{Cols: 100, Rows: 30})
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := &person{T: t, terminal: terminal}
 	go func() { _, _ = io.Copy(p, terminal) }() // ends when the terminal is closed
-	t.Cleanup(func() { terminal.Close() })
+	t.Cleanup(func() {
+		terminal.Close()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		t.Logf("the terminal of %s shows:\n%s", cmd, &p.screen)
+	})
 	return p
 }
 
@@ -67,7 +72,6 @@ func (p *person) sees(text string) {
 		if i >= 0 {
 			p.read += i + len(text)
 		}
-		shown := p.screen.String()
 		p.mu.Unlock()
 		if i >= 0 {
 			return
@@ -75,7 +79,7 @@ func (p *person) sees(text string) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			p.Fatalf("%q never appeared; the terminal shows:\n%s", text, shown)
+			p.Fatalf("%q never appeared", text)
 		}
 	}
 }
@@ -99,8 +103,8 @@ func TestAShellInATask(t *testing.T) {
 	if err := os.WriteFile(playbook, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	orch := func(args ...string) *exec.Cmd {
-		cmd := exec.Command(e2e.Orch(), args...)
+	orch := func(args ...string) *e2e.Cmd {
+		cmd := e2e.Command(t, e2e.Orch(), args...)
 		cmd.Env = []string{"HOME=" + dir, "ORCH_HOME=" + dir, "PATH=" + os.Getenv("PATH"), "TERM=xterm-kitty", "PS1=$ "}
 		return cmd
 	}
@@ -149,7 +153,7 @@ func TestAShellInATask(t *testing.T) {
 	if out, err := orch("run", "-d", playbook).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	cut := exec.Command("sh", "-c", `
+	cut := e2e.Command(t, "sh", "-c", `
 "$0" exec -it s/a sh -c 'echo $((6*7)); yes' | head -n 1
 stty -a | grep -o .icanon`, e2e.Orch())
 	cut.Env = orch().Env

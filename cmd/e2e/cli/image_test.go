@@ -21,7 +21,7 @@ func TestHealthCheckOfTheImage(t *testing.T) {
 	changed := func(tag, instruction string) string {
 		t.Helper()
 		image := strings.TrimSuffix(first, "1") + tag
-		derive := exec.Command("sh", "-c", `id=$(docker create "$0" x) &&
+		derive := e2e.Command(t, "sh", "-c", `id=$(docker create "$0" x) &&
 			docker commit --change "$2" "$id" "$1" && docker rm "$id"`, first, image, instruction)
 		if out, err := derive.CombinedOutput(); err != nil {
 			t.Fatalf("cannot make image %s: %v\n%s", image, err, out)
@@ -138,7 +138,7 @@ func suiteImage(t *testing.T) (ref string) {
 	t.Helper()
 	runtimetest.Need(t, exec.Command("docker", "version").Run() == nil, "Docker's daemon and its command")
 	ref = fmt.Sprintf("orch-%s-%d:1", strings.ToLower(t.Name()), os.Getpid())
-	load := exec.Command("sh", "-c", `tar -c -C "$0" prog | docker import - "$1"`,
+	load := e2e.Command(t, "sh", "-c", `tar -c -C "$0" prog | docker import - "$1"`,
 		filepath.Dir(runtimetest.Build(t)), ref)
 	if out, err := load.CombinedOutput(); err != nil {
 		t.Fatalf("cannot make the image: %v\n%s", err, out)

@@ -28,7 +28,7 @@ func TestInterruptEndsCommands(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			cmd := exec.CommandContext(ctx, e2e.Orch(), command, file)
+			cmd := e2e.Logged(t, exec.CommandContext(ctx, e2e.Orch(), command, file))
 			cmd.Env = []string{"HOME=" + dir, "ORCH_HOME=" + dir}
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -35,7 +34,7 @@ func TestLogin(t *testing.T) {
 	}
 
 	// as returns a command of an operator on another machine.
-	as := func(who string, args ...string) *exec.Cmd {
+	as := func(who string, args ...string) *e2e.Cmd {
 		cmd := c.Command(args...)
 		cmd.Env = append(
 			cmd.Env,

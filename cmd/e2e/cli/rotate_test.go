@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -16,7 +15,7 @@ import (
 // rotating deploys the stacks a and b, which use the secret "token", and starts to rotate it to a value. It returns
 // the command once the task of a has started with that value. A task is only ready once the file open-VALUE exists,
 // and that of b fails with the value "bad".
-func rotating(c *e2e.Local, value string) (*exec.Cmd, *bytes.Buffer) {
+func rotating(c *e2e.Local, value string) (*e2e.Cmd, *bytes.Buffer) {
 	c.Start()
 	c.Write("open-old", "")
 	c.Orch("secret", "create", "token", c.Write("old.txt", "old"))

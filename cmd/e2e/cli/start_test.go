@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,7 +18,7 @@ const maxInitBytes = 2400 << 10
 // Every command, evaluation child and task supervisor runs all package initializers, and their time follows the bytes
 // that they allocate.
 func TestStartIsLean(t *testing.T) {
-	cmd := exec.Command(e2e.Orch(), "version")
+	cmd := e2e.Command(t, e2e.Orch(), "version")
 	cmd.Env = append(os.Environ(), "GODEBUG=inittrace=1")
 	out, err := cmd.CombinedOutput()
 	e2e.Must(t, err)

@@ -18,7 +18,7 @@ func TestTopInTmux(t *testing.T) {
 	tmux := func(args ...string) string {
 		cmd := exec.Command("tmux", append([]string{"-u", "-S", filepath.Join(c.Home, "tmux")}, args...)...)
 		cmd.Env = c.Command().Env
-		out, err := cmd.CombinedOutput()
+		out, err := e2e.Logged(t, cmd).CombinedOutput()
 		if err != nil {
 			t.Errorf("tmux %s: %v\n%s", args[0], err, out)
 		}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -38,7 +37,7 @@ func TestPlaybookNeedsNewerOrch(t *testing.T) {
 	require.Equal(t, "orch "+info.Version+"\n", c.Orch("version"))
 
 	newer := futureOrch(t)
-	future := func(args ...string) *exec.Cmd {
+	future := func(args ...string) *e2e.Cmd {
 		cmd := c.Command(args...)
 		cmd.Path, cmd.Args[0] = newer, newer
 		return cmd
@@ -54,7 +53,7 @@ stack("shop", services = [service("web", command = ["sleep", "999" + v], update 
 	c.Start()
 
 	refusal := "shop needs orch 9.0 or newer, and this is orch " + version.Release + ": upgrade orch"
-	for want, cmd := range map[string]*exec.Cmd{
+	for want, cmd := range map[string]*e2e.Cmd{
 		refusal:                              c.Command("run", "-d", playbook),
 		"the cluster is too old: " + refusal: future("run", "-d", playbook),
 	} {

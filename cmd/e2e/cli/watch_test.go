@@ -3,7 +3,6 @@ package cli
 import (
 	"bufio"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"syscall"
@@ -27,7 +26,7 @@ def test_size(t):
     t.eq(t.plan("web.star").service("web").replicas, 2)
 `)
 	put("other_test.star", "def test_other(t):\n    t.eq(1, 1)\n")
-	cmd := exec.CommandContext(t.Context(), e2e.Orch(), "test", "--watch")
+	cmd := e2e.Command(t, e2e.Orch(), "test", "--watch")
 	cmd.Dir = dir
 	cmd.Env = []string{"HOME=" + dir, "ORCH_HOME=" + dir}
 	out, err := cmd.StdoutPipe()

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -23,9 +22,8 @@ func TestLogsAndCopyDuringAFailover(t *testing.T) {
     command = ["sh", "-c", "truncate -s 32M big; while [ -e big ]; do echo $$ $((i += 1)); sleep 0.2; done"],
     update = rollout(monitor = "0s"))])`), 0o644))
 	f.on(at, "run", path)
-	start := func(args ...string) (*exec.Cmd, *bufio.Reader) {
+	start := func(args ...string) (*e2e.Cmd, *bufio.Reader) {
 		cmd := f.command(at, args...)
-		cmd.Stderr = t.Output()
 		out, err := cmd.StdoutPipe()
 		e2e.Must(t, err)
 		e2e.Must(t, cmd.Start())

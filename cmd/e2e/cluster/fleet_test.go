@@ -80,10 +80,10 @@ func (f *fleet) host(name string) string {
 	return f.address[name]
 }
 
-func (f *fleet) command(name string, args ...string) *exec.Cmd {
+func (f *fleet) command(name string, args ...string) *e2e.Cmd {
 	ctx, cancel := context.WithTimeout(f.Context(), e2e.Awaited)
 	f.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, e2e.Orch(), args...)
+	cmd := e2e.LoggedAt(f.T, name, exec.CommandContext(ctx, e2e.Orch(), args...))
 	cmd.Env = append(os.Environ(), "ORCH_HOME="+f.home(name), "ORCH_CONFIG="+filepath.Join(f.dir, "config"),
 		"ORCH_CONTEXT=local")
 	cmd.Dir = f.dir
@@ -92,7 +92,7 @@ func (f *fleet) command(name string, args ...string) *exec.Cmd {
 
 // doctor returns the doctor on a host.
 func (f *fleet) doctor(name string) e2e.Doctor {
-	return e2e.Doctor{T: f.T, Command: func(args ...string) *exec.Cmd { return f.command(name, args...) }}
+	return e2e.Doctor{T: f.T, Command: func(args ...string) *e2e.Cmd { return f.command(name, args...) }}
 }
 
 // try runs orch on a host.

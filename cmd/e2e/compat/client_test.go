@@ -13,7 +13,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -37,9 +36,8 @@ import (
 // orch runs the program among the fixture's playbooks, with its latest folder and the contexts in a folder. It
 // returns the standard output, and logs the errors.
 func (f *fixture) orch(t *testing.T, config string, args ...string) (string, error) {
-	cmd := exec.CommandContext(t.Context(), e2e.Orch(), args...)
+	cmd := e2e.Command(t, e2e.Orch(), args...)
 	cmd.Dir, cmd.Env = f.path("playbooks"), []string{"ORCH_HOME=" + f.path(latest), "ORCH_CONFIG=" + f.path(config)}
-	cmd.Stderr = t.Output()
 	out, err := cmd.Output()
 	return string(out), err
 }

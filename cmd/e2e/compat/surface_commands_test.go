@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"orch/cmd/e2e"
 	"orch/cmd/internal/cli"
 	"orch/cmd/orch/cluster"
 	"orch/cmd/orch/deploy"
@@ -20,7 +20,7 @@ import (
 
 // output returns what the binary prints for a command that needs no cluster.
 func (s subject) output(t *testing.T, args ...string) string {
-	cmd := exec.CommandContext(t.Context(), s.binary, args...)
+	cmd := e2e.Command(t, s.binary, args...)
 	cmd.Env = []string{}
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "orch %s: %s", args, out)

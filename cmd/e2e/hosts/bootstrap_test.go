@@ -26,8 +26,8 @@ type operator struct {
 }
 
 // command returns a command of orch in the operator's folder.
-func (o *operator) command(args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(o.t.Context(), o.orch, args...)
+func (o *operator) command(args ...string) *e2e.Cmd {
+	cmd := e2e.Command(o.t, o.orch, args...)
 	cmd.Dir = o.dir
 	cmd.Env = append(os.Environ(), "HOME="+o.dir, "ORCH_CONFIG="+o.dir+"/contexts", "ORCH_HOME="+o.dir+"/none",
 		"SSH_AUTH_SOCK=", "USER=tester", "PATH="+o.dir+string(os.PathListSeparator)+os.Getenv("PATH"))
@@ -49,7 +49,6 @@ func (o *operator) run(want int, args ...string) string {
 	} else if err != nil {
 		o.t.Fatal(err)
 	}
-	o.t.Logf("orch %s: exit %d\n%s", strings.Join(args, " "), code, &out)
 	if code != want {
 		o.t.Fatalf("exit code %d, want %d", code, want)
 	}
@@ -120,7 +119,7 @@ func TestBootstrapThreeHosts(t *testing.T) {
 
 	// The checks find a firewall between hosts before orch is installed.
 	wall := func(flag string) {
-		if out, err := set.Hosts[0].Command(t.Context(), "iptables", flag, "INPUT", "-p", "tcp", "--dport", "4747",
+		if out, err := e2e.On(t, set.Hosts[0], "iptables", flag, "INPUT", "-p", "tcp", "--dport", "4747",
 			"-s", set.Hosts[1].Addr, "-j", "DROP").CombinedOutput(); err != nil {
 			t.Fatalf("iptables: %v: %s", err, out)
 		}
@@ -204,7 +203,7 @@ stack("naps", services = [service("nap", runtime = "process", command = ["tail",
 		`"text":"nothing to do"`,
 		`"changed":0`)
 	// Bootstrap restores a missing binary.
-	if err := set.Hosts[1].Command(t.Context(), "rm", "/usr/local/bin/orch").Run(); err != nil {
+	if err := e2e.On(t, set.Hosts[1], "rm", "/usr/local/bin/orch").Run(); err != nil {
 		t.Fatal(err)
 	}
 	e2e.Says(t, o.run(0, "bootstrap", "-F", o.ssh, inventory), "1 hosts changed")
@@ -225,7 +224,7 @@ stack("naps", services = [service("nap", runtime = "process", command = ["tail",
 		t.Errorf("tasks are left: %v", left)
 	}
 	for _, h := range set.Hosts {
-		left, err := h.Command(t.Context(), "sh", "-c", "ls -A /usr/local/bin | grep orch; ls -A /var/lib/orch; "+
+		left, err := e2e.On(t, h, "sh", "-c", "ls -A /usr/local/bin | grep orch; ls -A /var/lib/orch; "+
 			"ls -d /var/lib/orch.lock /etc/init.d/orch 2>/dev/null; true").Output()
 		if err != nil || len(left) > 0 {
 			t.Errorf("left on %s: %s, %v", h.Name, left, err)
@@ -245,7 +244,7 @@ func TestBootstrapSaysWhichCluster(t *testing.T) {
 	inventory := o.file("hosts.txt", host.Addr+"\n")
 	onHost := func(script string) string {
 		t.Helper()
-		cmd := host.Command(t.Context(), "sh", "-ec", "unset ORCH_HOME ORCH_CONTEXT XDG_STATE_HOME; "+
+		cmd := e2e.On(t, host, "sh", "-ec", "unset ORCH_HOME ORCH_CONTEXT XDG_STATE_HOME; "+
 			"export HOME=/root PATH=/root/bin:$PATH; cd; "+script)
 		program, err := os.Open(o.orch)
 		e2e.Must(t, err)

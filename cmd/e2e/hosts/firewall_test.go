@@ -111,7 +111,7 @@ func (w *world) manualCommands(start string) string {
 
 func (w *world) shellOn(h *testhosts.Host, script string) {
 	w.Helper()
-	if out, err := h.Command(w.Context(), "sh", "-ec", script).CombinedOutput(); err != nil {
+	if out, err := e2e.On(w.T, h, "sh", "-ec", script).CombinedOutput(); err != nil {
 		w.Fatalf("%s on %s: %v\n%s", script, h.Name, err, out)
 	}
 }

@@ -1,7 +1,6 @@
 package hosts
 
 import (
-	"os/exec"
 	"strings"
 
 	"orch/cmd/e2e"
@@ -14,7 +13,7 @@ func (w *world) guest() {
 	docker := func(h *testhosts.Host, args ...string) string {
 		w.Helper()
 		args = append([]string{"-H", "unix://" + h.Docker}, args...)
-		out, err := exec.CommandContext(w.Context(), "docker", args...).CombinedOutput()
+		out, err := e2e.Command(w.T, "docker", args...).CombinedOutput()
 		if err != nil {
 			w.Fatalf("docker %v: %v\n%s", args, err, out)
 		}

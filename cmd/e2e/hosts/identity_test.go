@@ -54,7 +54,7 @@ func (w *world) renumber(h *testhosts.Host) {
 	last := strings.LastIndex(h.Addr, ".") + 1
 	address := h.Addr[:last] + "1" + h.Addr[last:]
 	script := `ip addr del "$1/24" dev eth0 && ip addr add "$2/24" dev eth0`
-	if out, err := h.Command(w.Context(), "sh", "-c", script, "sh", h.Addr, address).CombinedOutput(); err != nil {
+	if out, err := e2e.On(w.T, h, "sh", "-c", script, "sh", h.Addr, address).CombinedOutput(); err != nil {
 		w.Fatalf("%v: %s", err, out)
 	}
 	h.Addr = address

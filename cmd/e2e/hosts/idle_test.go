@@ -30,7 +30,7 @@ func (w *world) silent() bool {
 	var reading sync.WaitGroup
 	var written atomic.Bool
 	for _, h := range w.Hosts {
-		cmd := h.Command(ctx, "ip", "monitor", "link", "address", "route")
+		cmd := e2e.OnFor(ctx, w.T, h, "ip", "monitor", "link", "address", "route")
 		out, err := cmd.StdoutPipe()
 		e2e.Must(w.T, err)
 		if err = cmd.Start(); err != nil && ctx.Err() != nil { // another host has written already, or time is up

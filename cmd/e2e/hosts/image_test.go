@@ -64,8 +64,8 @@ func (d *developer) write(name string, content []byte) {
 	e2e.Must(d.T, os.WriteFile(path, content, 0o644))
 }
 
-func (d *developer) command(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, d.Program(), args...)
+func (d *developer) command(ctx context.Context, args ...string) *e2e.Cmd {
+	cmd := e2e.Logged(d.T, exec.CommandContext(ctx, d.Program(), args...))
 	cmd.Dir = d.dir
 	cmd.Env = []string{"HOME=" + d.home, "DOCKER_HOST=" + d.docker, "PATH=" + os.Getenv("PATH")}
 	return cmd
@@ -75,7 +75,6 @@ func (d *developer) try(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(d.Context(), 2*e2e.Awaited)
 	defer cancel()
 	out, err := d.command(ctx, args...).CombinedOutput()
-	d.Logf("$ orch %s\n%s", strings.Join(args, " "), out)
 	return string(out), err
 }
 
@@ -114,7 +113,7 @@ func (d *developer) runs(version string, on ...*testhosts.Host) {
 			if len(ids) != 1 {
 				return false
 			}
-			archive, _ := exec.CommandContext(d.Context(), "docker", "-H", "unix://"+h.Docker,
+			archive, _ := e2e.Command(d.T, "docker", "-H", "unix://"+h.Docker,
 				"cp", ids[0]+":/version", "-").Output() // the container may have ended
 			return bytes.Contains(archive, []byte(version))
 		})
@@ -125,7 +124,7 @@ func (d *developer) runs(version string, on ...*testhosts.Host) {
 func (d *developer) pruneDocker(host string) {
 	d.Helper()
 	for _, what := range [][]string{{"container", "prune", "-f"}, {"image", "prune", "-af"}} {
-		prune := exec.CommandContext(d.Context(), "docker", append([]string{"-H", host}, what...)...)
+		prune := e2e.Command(d.T, "docker", append([]string{"-H", host}, what...)...)
 		if out, err := prune.CombinedOutput(); err != nil {
 			d.Fatalf("docker %s: %v\n%s", what, err, out)
 		}
@@ -270,7 +269,7 @@ func (d *developer) losesEngines() {
 
 func (d *developer) fillsDisks() {
 	inside := func(h *testhosts.Host, args ...string) {
-		if out, err := h.Command(d.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
+		if out, err := e2e.On(d.T, h, args[0], args[1:]...).CombinedOutput(); err != nil {
 			d.Fatalf("%s: %v\n%s", args, err, out)
 		}
 	}

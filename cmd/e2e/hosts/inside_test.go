@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -15,12 +14,12 @@ import (
 // chat sends a line to a program and returns the next line of its output.
 type chat struct {
 	w    *world
-	cmd  *exec.Cmd
+	cmd  *e2e.Cmd
 	to   io.WriteCloser
 	from *bufio.Reader
 }
 
-func (w *world) chat(cmd *exec.Cmd) *chat {
+func (w *world) chat(cmd *e2e.Cmd) *chat {
 	w.Helper()
 	to, err := cmd.StdinPipe()
 	e2e.Must(w.T, err)
@@ -71,7 +70,7 @@ func (w *world) entered() {
 		_, ok := w.get(from, "http://127.0.0.1:18888/")
 		return ok
 	})
-	connection := w.chat(from.Command(w.Context(), "bash", "-c", requests, "bash", "18888"))
+	connection := w.chat(e2e.On(w.T, from, "bash", "-c", requests, "bash", "18888"))
 	connection.says("", "HTTP/1.1 200 OK")
 
 	w.Kill(lead)

@@ -21,7 +21,7 @@ const farText = `stack("far", services = [service("web", image = %q, mode = "glo
 // get requests a URL from a host, as those behind NAT can only be reached from there. text is the first word of the
 // response: the container's id.
 func (w *world) get(h *testhosts.Host, url string) (text string, ok bool) {
-	out, err := h.Command(w.Context(), "curl", "-sf", "-m", "3", url).Output()
+	out, err := e2e.On(w.T, h, "curl", "-sf", "-m", "3", url).Output()
 	words := strings.Fields(string(out))
 	if err != nil || len(words) == 0 {
 		return "", false
@@ -121,7 +121,7 @@ func (w *world) reachFar() {
 				id = c
 			}
 		}
-		out, err := h.Command(w.Context(), "docker", "inspect", "-f",
+		out, err := e2e.On(w.T, h, "docker", "inspect", "-f",
 			"{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", id).Output()
 		e2e.Must(w.T, err)
 		w.everyOne(h, fmt.Sprintf("http://%s:8888/ask?url=%s", strings.TrimSpace(string(out)),

@@ -20,7 +20,7 @@ func (w *world) hardened() {
 	w.Helper()
 	nft := func(h *testhosts.Host, script string) string {
 		w.Helper()
-		cmd := h.Command(w.Context(), "nft", "-f", "-")
+		cmd := e2e.On(w.T, h, "nft", "-f", "-")
 		cmd.Stdin = strings.NewReader(script)
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -30,10 +30,10 @@ func (w *world) hardened() {
 	}
 	addresses := map[string][]string{}
 	for _, h := range w.Hosts {
-		ids, err := h.Command(w.Context(), "docker", "ps", "-q", "--filter", "label=orch.stack=wide").Output()
+		ids, err := e2e.On(w.T, h, "docker", "ps", "-q", "--filter", "label=orch.stack=wide").Output()
 		e2e.Must(w.T, err)
 		format := `{{range .NetworkSettings.Networks}}{{.IPAddress}} {{.NetworkID}}{{"\n"}}{{end}}`
-		out, err := h.Command(w.Context(), "docker",
+		out, err := e2e.On(w.T, h, "docker",
 			append([]string{"inspect", "-f", format}, strings.Fields(string(ids))...)...).Output()
 		e2e.Must(w.T, err)
 		rules := ""
@@ -42,7 +42,7 @@ func (w *world) hardened() {
 			if len(f) != 2 {
 				continue
 			}
-			bridge, err := h.Command(w.Context(), "docker", "network", "inspect", "-f",
+			bridge, err := e2e.On(w.T, h, "docker", "network", "inspect", "-f",
 				`{{index .Options "com.docker.network.bridge.name"}}`, f[1]).Output()
 			e2e.Must(w.T, err)
 			rules += fmt.Sprintf("ip daddr %s iifname != %q add @dropped "+
@@ -62,7 +62,7 @@ func (w *world) hardened() {
 	w.reachAll("behind the drops of newer Dockers")
 	for _, h := range w.Hosts {
 		if seen := dropped(h); seen != "" || len(addresses[h.Name]) == 0 {
-			out, _ := h.Command(w.Context(), "docker", "ps").Output()
+			out, _ := e2e.On(w.T, h, "docker", "ps").Output()
 			w.Errorf("%s, with %v, dropped what came (from, to, protocol, ports): %s\n%s", h.Name, addresses[h.Name],
 				seen, out)
 		}
@@ -70,9 +70,9 @@ func (w *world) hardened() {
 	// The rules work: they drop a packet that is routed to a container.
 	one, other := w.Hosts[0], w.Hosts[1]
 	to := addresses[other.Name][0]
-	e2e.Must(w.T, one.Command(w.Context(), "ip", "route", "add", to+"/32", "via", other.Addr).Run())
-	_ = one.Command(w.Context(), "curl", "-s", "-m", "1", "http://"+to+":8888/").Run() // it must fail
-	e2e.Must(w.T, one.Command(w.Context(), "ip", "route", "del", to+"/32").Run())
+	e2e.Must(w.T, e2e.On(w.T, one, "ip", "route", "add", to+"/32", "via", other.Addr).Run())
+	_ = e2e.On(w.T, one, "curl", "-s", "-m", "1", "http://"+to+":8888/").Run() // it must fail
+	e2e.Must(w.T, e2e.On(w.T, one, "ip", "route", "del", to+"/32").Run())
 	if seen := dropped(other); !strings.Contains(seen, one.Addr) {
 		w.Errorf("what was routed to %s was not dropped, but %q", to, seen)
 	}
@@ -111,13 +111,13 @@ func (w *world) mended() {
 	w.Helper()
 	h := w.Hosts[1]
 	links := func() string {
-		out, err := h.Command(w.Context(), "ip", "-br", "link").Output()
+		out, err := e2e.On(w.T, h, "ip", "-br", "link").Output()
 		e2e.Must(w.T, err)
 		return string(out)
 	}
 	for _, l := range strings.Fields(links()) {
 		if name, _, _ := strings.Cut(l, "@"); strings.HasPrefix(name, "orv") || strings.HasPrefix(name, "orchw") {
-			e2e.Must(w.T, h.Command(w.Context(), "ip", "link", "del", name).Run())
+			e2e.Must(w.T, e2e.On(w.T, h, "ip", "link", "del", name).Run())
 		}
 	}
 	w.reachAll("after its devices were deleted")
@@ -158,7 +158,7 @@ func (w *world) networkOf(h *testhosts.Host) string {
 		{"iptables", "-S"}, {"iptables", "-t", "nat", "-S"},
 		{"docker", "network", "ls", "--format", "{{.Name}} {{.Driver}}"},
 	} {
-		out, err := h.Command(w.Context(), c[0], c[1:]...).Output()
+		out, err := e2e.On(w.T, h, c[0], c[1:]...).Output()
 		if err != nil {
 			w.Fatalf("%v on %s: %v", c, h.Name, err)
 		}

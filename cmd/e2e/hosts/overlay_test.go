@@ -121,7 +121,7 @@ func (w *world) checked() {
 		w.Errorf("orch network check:\n%s", out)
 	}
 	block := func(do string) {
-		e2e.Must(w.T, w.Hosts[2].Command(w.Context(),
+		e2e.Must(w.T, e2e.On(w.T, w.Hosts[2],
 			"iptables", do, "INPUT", "-p", "udp", "--dport", "4749", "-j", "DROP").Run())
 	}
 	block("-I")
@@ -199,7 +199,7 @@ func (w *world) internal() {
 	h := w.Hosts[i]
 	on := func(args ...string) string {
 		w.Helper()
-		out, err := h.Command(w.Context(), args[0], args[1:]...).CombinedOutput()
+		out, err := e2e.On(w.T, h, args[0], args[1:]...).CombinedOutput()
 		if err != nil {
 			w.Fatalf("%s: %v: %s", strings.Join(args, " "), err, out)
 		}
@@ -259,7 +259,7 @@ func (w *world) secret() {
 // frames that leave the host, of up to 64 KiB each, and those that are readable.
 func (w *world) overheard(name string) (all, plain int) {
 	w.Helper()
-	cmd := w.Hosts[0].Command(w.Context(), filepath.Join(w.Dir, "testserver"), "capture", "eth0", "plain as day")
+	cmd := e2e.On(w.T, w.Hosts[0], filepath.Join(w.Dir, "testserver"), "capture", "eth0", "plain as day")
 	in, err := cmd.StdinPipe()
 	e2e.Must(w.T, err)
 	out, err := cmd.StdoutPipe()

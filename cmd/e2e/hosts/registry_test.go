@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -34,7 +33,7 @@ storage: {filesystem: {rootdirectory: /tmp/registry}}
 http: {addr: %q}
 auth: {htpasswd: {realm: test, path: %s/htpasswd}}
 `, r.host, w.Dir), 0o644))
-	server := first.Command(w.Context(), "docker-registry", "serve", settings)
+	server := e2e.On(w.T, first, "docker-registry", "serve", settings)
 	e2e.Must(w.T, server.Start())
 	go func() { _ = server.Wait() }() // ends with the host
 	for _, h := range w.Hosts {
@@ -60,7 +59,7 @@ func (r privateRegistry) publish(repository string) (playbook string) {
 	image := r.host + "/" + repository + ":1"
 	docker := func(args ...string) error {
 		global := []string{"--config", r.config, "-H", "unix://" + r.Hosts[0].Docker}
-		return exec.CommandContext(r.Context(), "docker", append(global, args...)...).Run()
+		return e2e.Command(r.T, "docker", append(global, args...)...).Run()
 	}
 	e2e.Must(r.T, docker("tag", e2e.Image, image))
 	r.Eventually("the registry accepts the image", func() bool { return docker("push", image) == nil })

@@ -133,14 +133,14 @@ func (o *operator) interrupt(words string, args ...string) {
 	e2e.Must(o.t, err)
 	cmd.Stderr = cmd.Stdout
 	e2e.Must(o.t, cmd.Start())
-	text, found := "", false
-	for lines := bufio.NewScanner(out); lines.Scan(); text += lines.Text() + "\n" {
+	found := false
+	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if !found && strings.Contains(lines.Text(), words) {
 			found = true
 			e2e.Must(o.t, cmd.Process.Signal(os.Interrupt))
 		}
 	}
-	o.t.Logf("interrupted at %q: %v\n%s", words, cmd.Wait(), text)
+	o.t.Logf("interrupted at %q: %v", words, cmd.Wait())
 	require.True(o.t, found)
 }
 
@@ -182,7 +182,7 @@ func TestRestoresOverSSH(t *testing.T) {
 	restoreOnHost := func(env ...string) {
 		args := slices.Concat([]string{"-u", "ORCH_HOME", "-u", "XDG_STATE_HOME", "HOME=/root"}, env,
 			[]string{program, "cluster", "restore", file, "--advertise", set.Hosts[0].Addr})
-		out, err := set.Hosts[0].Command(t.Context(), "env", args...).CombinedOutput()
+		out, err := e2e.On(t, set.Hosts[0], "env", args...).CombinedOutput()
 		require.NoError(t, err, string(out))
 	}
 	restoreOnHost("ORCH_HOME=/opt/elsewhere")

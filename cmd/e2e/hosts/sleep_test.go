@@ -90,7 +90,7 @@ func TestServicesSleepAndWake(t *testing.T) {
 		}},
 		{"its network stays while it sleeps, and goes with the stack", func(w *world) {
 			hasNetwork := func() bool {
-				out, err := n1.Command(w.Context(), "docker", "network", "ls").CombinedOutput()
+				out, err := e2e.On(w.T, n1, "docker", "network", "ls").CombinedOutput()
 				e2e.Must(w.T, err)
 				return strings.Contains(string(out), "orch_shop_default")
 			}

@@ -3,7 +3,6 @@ package hosts
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,7 +38,7 @@ func (w *world) takeover() {
 	docker := func(h *testhosts.Host, args ...string) string {
 		w.Helper()
 		args = append([]string{"-H", "unix://" + h.Docker}, args...)
-		out, err := exec.CommandContext(w.Context(), "docker", args...).CombinedOutput()
+		out, err := e2e.Command(w.T, "docker", args...).CombinedOutput()
 		if err != nil {
 			w.Fatalf("docker %s: %v\n%s", strings.Join(args, " "), err, out)
 		}
@@ -85,7 +84,7 @@ func (w *world) takeover() {
 	// shell runs a command line with the host's orch and Docker.
 	shell := func(at *testhosts.Host, command string) string {
 		w.Helper()
-		cmd := at.Command(w.Context(), "sh", "-c", "PATH="+w.Dir+":$PATH; "+command)
+		cmd := e2e.On(w.T, at, "sh", "-c", "PATH="+w.Dir+":$PATH; "+command)
 		cmd.Env = append(cmd.Env, "ORCH_HOME=/var/lib/orch", "ORCH_CONTEXT=local")
 		out, err := cmd.CombinedOutput()
 		if err != nil {

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,7 +19,7 @@ func (w *world) tick() {
 	root, err := filepath.Abs("../../..")
 	e2e.Must(w.T, err)
 	demo := filepath.Join(w.Dir, "demo")
-	build := exec.CommandContext(w.Context(), "go", "build", "-o", demo, "./cmd/demo")
+	build := e2e.Command(w.T, "go", "build", "-o", demo, "./cmd/demo")
 	build.Dir = root
 	out, err := build.CombinedOutput()
 	if err != nil {
@@ -35,9 +34,8 @@ func (w *world) tick() {
 	for _, runtime := range []string{"docker", "process"} {
 		var params []string
 		for _, h := range w.Hosts {
-			prepare := exec.CommandContext(w.Context(), demo, "-prepare", "-build", "-runtime", runtime)
+			prepare := e2e.Command(w.T, demo, "-prepare", "-build", "-runtime", runtime)
 			prepare.Env = append(os.Environ(), "DOCKER_HOST=unix://"+h.Docker)
-			prepare.Stderr = w.Output()
 			out, err := prepare.Output()
 			e2e.Must(w.T, err)
 			params = strings.Fields(string(out))

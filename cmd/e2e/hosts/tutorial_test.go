@@ -82,7 +82,7 @@ func TestTutorial(t *testing.T) {
 func (l *laptop) loadImages(page string) (postgres string) {
 	w := l.World
 	docker := func(host string, args ...string) {
-		cmd := exec.CommandContext(w.Context(), args[0], args[1:]...)
+		cmd := e2e.Command(w.T, args[0], args[1:]...)
 		cmd.Env = append(os.Environ(), "DOCKER_HOST="+host)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			w.Fatalf("%s: %v\n%s", args, err, out)

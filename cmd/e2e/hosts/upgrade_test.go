@@ -3,7 +3,6 @@ package hosts
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -19,7 +18,7 @@ func TestUpgradeTakesOver(t *testing.T) {
 	host := set.Hosts[0]
 	on := func(script string) string {
 		t.Helper()
-		out, err := host.Command(t.Context(), "sh", "-c", script).CombinedOutput()
+		out, err := e2e.On(t, host, "sh", "-c", script).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", script, err, out)
 		}
@@ -53,7 +52,7 @@ func TestUpgradeTakesOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	put := host.Command(t.Context(), "sh", "-c", "cd /usr/local/bin && cat >new && chmod 755 new && mv new orch")
+	put := e2e.On(t, host, "sh", "-c", "cd /usr/local/bin && cat >new && chmod 755 new && mv new orch")
 	put.Stdin = f
 	if out, err := put.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -67,6 +66,6 @@ func nextVersion(t *testing.T, program, dir, name string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
 	e2e.CopyProgram(t, program, path)
-	e2e.Must(t, exec.CommandContext(t.Context(), "sh", "-c", `printf '\n%s' "$0" >>"$1"`, name, path).Run())
+	e2e.Must(t, e2e.Command(t, "sh", "-c", `printf '\n%s' "$0" >>"$1"`, name, path).Run())
 	return path
 }

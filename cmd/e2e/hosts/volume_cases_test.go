@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -123,7 +122,7 @@ func (w *world) tells(h *testhosts.Host, command string) {
 func (w *world) dockerOn(h *testhosts.Host, args ...string) string {
 	w.Helper()
 	all := append([]string{"-H", "unix://" + h.Docker}, args...)
-	out, err := exec.CommandContext(w.Context(), "docker", all...).CombinedOutput()
+	out, err := e2e.Command(w.T, "docker", all...).CombinedOutput()
 	if err != nil {
 		w.Fatalf("docker %s on %s: %v\n%s", strings.Join(args, " "), h.Name, err, out)
 	}

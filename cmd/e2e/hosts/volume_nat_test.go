@@ -28,7 +28,7 @@ func TestVolumesBehindNAT(t *testing.T) {
 	w.Orch(lead, "node", "label", lead.Name, "mesh-relay=yes")
 	w.Orch(lead, "node", "pause", lead.Name)
 	w.Orch(from, "join", "--token", token, lead.Addr)
-	e2e.Must(t, from.Command(w.Context(), "docker", "volume", "create", "theirs").Run())
+	e2e.Must(t, e2e.On(w.T, from, "docker", "volume", "create", "theirs").Run())
 	e2e.Must(t, os.MkdirAll(from.Path("/var/srv/far/inner"), 0o755))
 	path := filepath.Join(w.Dir, "far.star")
 	e2e.Must(t, os.WriteFile(path, []byte(fmt.Sprintf(keeperText, e2e.Image)), 0o644))
@@ -56,7 +56,7 @@ func TestVolumesBehindNAT(t *testing.T) {
 		t.Fatalf("the move to a folder with content: %v\n%s", err, out)
 	}
 	w.Eventually("the target has no volumes", func() bool {
-		out, err := to.Command(w.Context(), "docker", "volume", "ls", "-q").Output()
+		out, err := e2e.On(w.T, to, "docker", "volume", "ls", "-q").Output()
 		return err == nil && len(out) == 0
 	})
 	e2e.Must(t, os.Remove(to.Path("/var/srv/far/other")))

@@ -19,18 +19,17 @@ import (
 )
 
 // output runs a command that must succeed, and returns its standard output.
-func output(t *testing.T, cmd *exec.Cmd) string {
+func output(t *testing.T, cmd *e2e.Cmd) string {
 	t.Helper()
-	cmd.Stderr = t.Output()
 	out, err := cmd.Output()
-	require.NoError(t, err, "%s\n%s", cmd, out)
+	require.NoError(t, err)
 	return string(out)
 }
 
 // sh runs a script on a host, in root's home folder.
 func sh(t *testing.T, h *testhosts.Host, script string) string {
 	t.Helper()
-	return output(t, h.Command(t.Context(), "sh", "-ec", "cd /root; export HOME=/root; "+script))
+	return output(t, e2e.On(t, h, "sh", "-ec", "cd /root; export HOME=/root; "+script))
 }
 
 // world has two hosts without orch, and a clone of the repository that both of them see.
@@ -64,7 +63,7 @@ func newWorld(t *testing.T) *world {
 		sh(t, h, "rm -rf /usr/bin/orch /usr/lib/orch /usr/local/bin/orch /usr/local/lib/orch")
 	}
 	w := &world{Set: set, clone: filepath.Join(set.Dir, "clone")}
-	output(t, exec.CommandContext(t.Context(), "git", "clone", "-q", "file://"+root, w.clone))
+	output(t, e2e.Command(t, "git", "clone", "-q", "file://"+root, w.clone))
 	w.version = "orch " + version.Release + "+" + w.inClone(t, "git rev-parse HEAD")[:7] + "\n"
 	return w
 }
@@ -74,7 +73,7 @@ func newWorld(t *testing.T) *world {
 func (w *world) inClone(t *testing.T, script string) string {
 	t.Helper()
 	const reset = "unset MAKEFLAGS GOFLAGS PREFIX DESTDIR ARCHES SUDO_USER; "
-	cmd := exec.CommandContext(t.Context(), "sh", "-ec", reset+script)
+	cmd := e2e.Command(t, "sh", "-ec", reset+script)
 	cmd.Dir = w.clone
 	return output(t, cmd)
 }
@@ -83,7 +82,7 @@ func (w *world) inClone(t *testing.T, script string) string {
 func (w *world) runTick(t *testing.T, h *testhosts.Host) string {
 	t.Helper()
 	require.Equal(t, w.version, sh(t, h, "orch version"))
-	prepare := exec.CommandContext(t.Context(), "go", "run", "orch/cmd/demo",
+	prepare := e2e.Command(t, "go", "run", "orch/cmd/demo",
 		"-prepare", "-build", "-runtime", "docker")
 	prepare.Env = append(os.Environ(), "DOCKER_HOST=unix://"+h.Docker)
 	images := strings.Join(strings.Fields(output(t, prepare)), " ")

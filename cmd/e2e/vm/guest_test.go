@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"orch/cmd/e2e"
 	"orch/cmd/internal/shellwords"
 )
 
@@ -24,8 +25,9 @@ const patience = 8 * time.Minute
 
 // lab is two guests on a bridge, and an operator's machine that reaches them.
 type lab struct {
-	files  string // $ORCH_VM: the guests' system and the programs under test
-	dir    string // the operator's home folder
+	t      *testing.T // its log gets the commands
+	files  string     // $ORCH_VM: the guests' system and the programs under test
+	dir    string     // the operator's home folder
 	v1, v2 *guest
 }
 
@@ -37,7 +39,7 @@ type guest struct {
 }
 
 func newLab(t *testing.T) *lab {
-	l := &lab{files: os.Getenv("ORCH_VM"), dir: t.TempDir()}
+	l := &lab{t: t, files: os.Getenv("ORCH_VM"), dir: t.TempDir()}
 	if l.files == "" {
 		t.Skip("`make test-vm` runs this test")
 	}
@@ -64,8 +66,7 @@ func (l *lab) newGuest(t *testing.T, n int) *guest {
 		"cp --sparse=always %[2]s %[1]s.img", g.name, shellwords.Quote(l.files+"/disk.img")))
 	t.Cleanup(func() {
 		if t.Failed() && g.qemu != nil {
-			out, _ := g.try(context.Background(), nil, "journalctl --no-pager -u orch -n 40")
-			t.Logf("the journal of %s:\n%s", g.name, out)
+			_, _ = g.try(context.Background(), nil, "journalctl --no-pager -u orch -n 40") // for the log
 		}
 		g.cutPower()
 	})
@@ -144,7 +145,7 @@ func (g *guest) upload(t *testing.T, program, folder string) {
 func (l *lab) command(ctx context.Context, stdin io.Reader, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, args...)
+	cmd := e2e.Logged(l.t, exec.CommandContext(ctx, program, args...))
 	var out bytes.Buffer
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = l.dir, stdin, &out, &out
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + l.dir, "ORCH_HOME=" + l.dir + "/home"}
