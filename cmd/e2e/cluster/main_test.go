@@ -1,5 +1,5 @@
 // Package cluster tests several daemons of the real program. They share this machine's network and run plain processes,
-// so the tests need only Go, except TestOnThreeHosts.
+// so the tests need only Go.
 package cluster
 
 import (

@@ -41,8 +41,7 @@ func (w *world) everyOne(h *testhosts.Host, url string) {
 	})
 }
 
-// TestClusterBehindNAT: two of three hosts are behind different NATs. Both reach the first one, which relays between
-// them once it is labelled for it; then all hosts reach each other, by published ports and on networks.
+// TestClusterBehindNAT: two of three hosts are behind different NATs. Both reach the first one.
 func TestClusterBehindNAT(t *testing.T) {
 	w := newHosts(t, testhosts.Options{Docker: true, NAT: 2})
 	lead := w.Hosts[0]
@@ -51,6 +50,15 @@ func TestClusterBehindNAT(t *testing.T) {
 	for _, h := range w.Hosts[1:] {
 		w.Orch(h, "join", "--token", token, lead.Addr)
 	}
+	w.parts(
+		part{"hosts reach each other through a relay", (*world).relayed},
+		part{"volumes move between them", (*world).movesBehindNAT},
+	)
+}
+
+// relayed: once the first host is labelled as a relay, all hosts reach each other, by published ports and on networks.
+func (w *world) relayed() {
+	t, lead := w.T, w.Hosts[0]
 	path := filepath.Join(w.Dir, "far.star")
 	e2e.Must(t, os.WriteFile(path, []byte(fmt.Sprintf(farText, e2e.Image)), 0o644))
 	w.Orch(lead, "run", path)
@@ -94,6 +102,8 @@ func TestClusterBehindNAT(t *testing.T) {
 	})
 	w.reachFar()
 	w.Doctor(lead).Healed()
+	w.Remove("far")
+	w.Eventually("its name is free", func() bool { return !strings.Contains(w.Orch(lead, "stack", "ls"), "far") })
 }
 
 // states returns how many nodes have each status, as a host sees them.

@@ -5,10 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"testing"
 
 	"orch/cmd/e2e"
-	"orch/cmd/internal/testhosts"
 )
 
 const keeperText = `stack("far", services = [service("db", image = %q, stop_grace = "1s", drain = "0s",
@@ -18,22 +16,19 @@ const keeperText = `stack("far", services = [service("db", image = %q, stop_grac
     update = rollout(monitor = "0s"))])
 `
 
-// TestVolumesBehindNAT: a managed volume, an external one and nested folders move between two hosts behind different
-// NATs, and an archive gets there and back.
-func TestVolumesBehindNAT(t *testing.T) {
-	w := newHosts(t, testhosts.Options{Docker: true, NAT: 2})
-	lead, from, to := w.Hosts[0], w.Hosts[1], w.Hosts[2]
-	w.Orch(lead, "cluster", "init", "--advertise", lead.Addr)
-	token := strings.TrimSpace(w.Orch(lead, "cluster", "token", "-q", "worker"))
+// movesBehindNAT: a managed volume, an external one and nested folders move between two hosts behind different NATs,
+// and an archive gets there and back.
+func (w *world) movesBehindNAT() {
+	t, lead, from, to := w.T, w.Hosts[0], w.Hosts[1], w.Hosts[2]
 	w.Orch(lead, "node", "label", lead.Name, "mesh-relay=yes")
 	w.Orch(lead, "node", "pause", lead.Name)
-	w.Orch(from, "join", "--token", token, lead.Addr)
+	w.Orch(lead, "node", "pause", to.Name)
 	e2e.Must(t, e2e.On(w.T, from, "docker", "volume", "create", "theirs").Run())
 	e2e.Must(t, os.MkdirAll(from.Path("/var/srv/far/inner"), 0o755))
 	path := filepath.Join(w.Dir, "far.star")
 	e2e.Must(t, os.WriteFile(path, []byte(fmt.Sprintf(keeperText, e2e.Image)), 0o644))
 	w.Orch(lead, "run", path)
-	w.Orch(to, "join", "--token", token, lead.Addr)
+	w.Orch(lead, "node", "activate", to.Name)
 	file := func(dir, add, want string) {
 		t.Helper()
 		w.Eventually(dir+" has "+want, func() bool {

@@ -1,4 +1,4 @@
-package cluster
+package hosts
 
 import (
 	"fmt"
@@ -11,7 +11,7 @@ import (
 )
 
 // Three hosts with their own Docker form a cluster. Each of them answers from the tasks of all, also after the leader
-// was killed. Package hosts has the long tests of this kind.
+// was killed.
 func TestOnThreeHosts(t *testing.T) {
 	w := e2e.NewWorld(t)
 	w.Deploy("shop", `replicas = 3, reschedule_after = "1h", ports = [port(8888, publish = 9090, protocol = "http")]`)
