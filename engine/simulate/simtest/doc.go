@@ -158,6 +158,7 @@
 //	    TestRestoreSurvivesAnyFault TestRecoveryAndTheReturnOfItsNode TestRestoresKeepData
 //	a backup that stops its tasks leaves none of them stopped:
 //	    volume_stopped_for_a_backup TestStopForBackupSurvivesAnyFault
+//	    volume_backup_holds_a_global_task
 //	backups are made on schedule, checked and thinned out; they are late if there is no good one, whatever the cause:
 //	    backup_schedule backup_copies backup_failures backup_checks backup_retention backup_stop_and_dump
 //	data goes back with a release, by itself only if nothing has served on it:

@@ -263,6 +263,9 @@ func (l *Ledger) Everywhere(svc *api.Service, t *api.Task, node *api.Node) *Home
 			if t := l.leaving(row, svc); t != nil && n.Writes && !n.Shared {
 				h.Wait = cmp.Or(h.Wait, phrase.VolumeInUse(t.Id, row.Name()))
 			}
+			if row.Operation.Halts() { // Apply would refuse to place it
+				h.Wait = cmp.Or(h.Wait, phrase.AwaitsVolumeOperation(row.Id))
+			}
 			continue
 		}
 		for _, row := range l.copiesOf(id).live { // a host of this name may have had it
