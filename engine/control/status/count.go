@@ -141,13 +141,16 @@ func (s *summary) explain(t *api.Task) {
 
 // loops records that a slot fails repeatedly, or that its live task t has waited past its deadline.
 func (s *summary) loops(slot *api.Slot, t *api.Task, tasks []*api.Task) {
+	if t.Version != slot.Version { // it is about to be replaced, and says nothing about its successor
+		return
+	}
 	if t.Failures >= crashLoop && t.Status.GetReadySince() == nil && s.looping == "" {
 		s.looping = lastFailure(tasks, fmt.Sprintf("%s failed %d times in a row", slot.Id, t.Failures))
 		s.loopingSince = t.FailingSince
 	}
 	overdue := t.Wait.GetDeadline() != nil && !s.now.Before(t.Wait.Deadline.AsTime())
 	backsOff := t.NotBefore != nil && !t.Wait.GetDeadline().AsTime().After(t.NotBefore.AsTime())
-	if overdue && !backsOff && t.Version == slot.Version && state.Wanted(t) {
+	if overdue && !backsOff && state.Wanted(t) {
 		s.looping = phrase.Reason(t.Wait)
 	}
 }
@@ -185,6 +188,7 @@ func (s *summary) ended(slot *api.Slot, tasks []*api.Task) {
 		if st == api.TaskState_TASK_STATE_COMPLETE && last.Run == s.svc.Run.GetNumber() {
 			s.completed++
 		}
+	case last.Version != slot.Version: // the slot is about to get a new task
 	case st == api.TaskState_TASK_STATE_COMPLETE &&
 		(policy.GetCondition() == api.RestartOnFailure || policy.GetCondition() == api.RestartNone):
 		s.completed++

@@ -49,6 +49,7 @@
 //	    monitor_first_release monitor_scale monitor_declared_again superseded_unproven
 //	a release is judged by new attempts, and fails in bounded time:
 //	    release_behind_a_failing_step release_retries_what_gave_up release_retries_a_job
+//	    release_changes_the_mode
 //	a release that superseded another is rolled back with the changes of both:
 //	    superseded_and_rolled_back
 //	a release takes over the rollouts that it still wants, and ends the others:
