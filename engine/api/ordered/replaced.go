@@ -41,6 +41,8 @@ func (old Replacements) After(r Rows) (all Replacements) {
 		switch op := row.Operation; {
 		case row.NodeId != r.Node:
 			continue
+		case row.InTrash() && !row.Exists && !row.Unowned: // there is no copy, and a new row may get its generation
+			continue
 		case IsManaged(row) && row.InTrash():
 			e.At, e.Purging = row.Trash.At.AsTime(), row.Trash.Purge
 		case row.Busy() && op.Step == api.VolumeLastPass && op.Target != r.Node && op.Kind != api.OperationBackup:
