@@ -42,6 +42,9 @@ type dataset struct {
 	// optional is set once tasks may do without it: it is declared with on_remove = "delete", or was destroyed before
 	// the cluster knew of it.
 	optional bool
+	// strangers are the tasks that had their nodes before the data began, and whose services had dropped the volume by
+	// then. No playbook has them share it.
+	strangers []string
 }
 
 // history is what the oracle remembers of a copy.
@@ -130,7 +133,7 @@ func (o *oracle) checkData(t *api.Task, u simulate.Use) {
 			found = d
 		case d.matters() && has:
 			own = d
-		case d.matters() && o.isDue(t, d):
+		case d.matters() && o.isDue(t, d) && !slices.Contains(d.strangers, t.Id):
 			spare = d
 		}
 	}
@@ -147,7 +150,7 @@ func (o *oracle) checkData(t *api.Task, u simulate.Use) {
 	case found == nil && h.moved && u.Kind == api.VolumeManaged && (hasData || !o.rejoined[c.Host]):
 		o.failf("%s starts on %s, which is outdated", t.Id, where(c))
 	case found == nil:
-		found = &dataset{id: u.ID, copy: c, writes: c.Writes, optional: isTemporary(u.ID)}
+		found = &dataset{id: u.ID, copy: c, writes: c.Writes, optional: isTemporary(u.ID), strangers: o.strangers(u.ID)}
 		o.sets = append(o.sets, found)
 	}
 	if found == nil {
@@ -155,6 +158,18 @@ func (o *oracle) checkData(t *api.Task, u simulate.Use) {
 	}
 	o.history(c).givenUp, o.history(c).moved = false, false
 	o.assign(t.SlotId, found)
+}
+
+// strangers returns the placed tasks of services that no longer mount a volume.
+func (o *oracle) strangers(id string) (tasks []string) {
+	v := o.world.State.View()
+	for _, t := range v.Tasks() {
+		mounts := func(m *api.Mount) bool { return volumeID(state.NamesOf(v, t).Fill(m.Source)) == id }
+		if t.NodeId != "" && !slices.ContainsFunc(v.Service(t.ServiceId).GetSpec().GetTask().GetMounts(), mounts) {
+			tasks = append(tasks, t.Id)
+		}
+	}
+	return tasks
 }
 
 // assign notes which data of a volume a slot has.
@@ -197,7 +212,7 @@ func (o *oracle) releaseHosts() {
 // each node has its own: that of a global service, or that of another slot of the task's service.
 func (o *oracle) isDue(t *api.Task, d *dataset) bool {
 	v := o.world.State.View()
-	if v.Service(t.ServiceId).GetSpec().GetMode() == api.ModeGlobal {
+	if isOfNode(t.SlotId) { // its service may have another mode by now
 		return d.copy.Host == v.Node(t.NodeId).GetName()
 	}
 	if len(d.slots) == 0 { // another replica may get it

@@ -64,6 +64,9 @@ func transcripts(t *testing.T, strategy rollout.Strategy) {
 			} else if err := simtest.Honest(s.World); err != nil {
 				t.Errorf("%s: %v", d.Pos, err)
 			}
+			if s.oracle != nil && s.oracle.mistake != nil {
+				t.Fatalf("%s: %v", d.Pos, s.oracle.mistake)
+			}
 			return s.text()
 		})
 	})
@@ -73,6 +76,7 @@ const stack = "app"
 
 type session struct {
 	*simulate.World
+	oracle *oracle // may be nil
 	probes []string
 	// followed is how far nodes that lag have come.
 	followed state.Followed

@@ -26,6 +26,8 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 		return uint64(number(t, text) * (1 << 20))
 	}
 	switch d.Cmd {
+	case "oracle": // judges the tasks that start from now on; it isn't told of operators' commands or lost disks
+		s.oracle = newOracle(s.World)
 	case "volumes":
 		s.out.WriteString(s.ShowVolumes())
 	case "disks":
