@@ -33,6 +33,7 @@ var may = map[string][]string{
 	"internal/sizelimit":    {},
 	"internal/span":         {},
 	"internal/spelling":     {},
+	"internal/testseed":     {},
 	"internal/textfile":     {},
 	"internal/timeline":     {"internal/wake"},
 	"internal/unixsocket":   {},
@@ -371,7 +372,7 @@ var banned = []struct {
 	{
 		"testing", []string{
 			"agent/runtimetest", "playbooks/playtest", "engine/simulate/simtest", "cmd/e2e",
-			"internal/restic/restictest",
+			"internal/restic/restictest", "internal/testseed",
 		},
 		"it is for tests",
 	},
@@ -529,7 +530,7 @@ func arrows(t *testing.T, f file) {
 			continue
 		}
 		if to == "engine/simulate/simtest" || to == "agent/runtimetest" || to == "engine/certs/acme/testca" ||
-			to == "engine/control/loop/looptest" ||
+			to == "engine/control/loop/looptest" || to == "internal/testseed" ||
 			to == "engine/security/login/testprovider" || to == "cmd/e2e" {
 			t.Errorf("%s imports %s, which is for tests", f.name, to)
 		}

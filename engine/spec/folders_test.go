@@ -3,18 +3,18 @@ package spec_test
 import (
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/testseed"
 )
 
 // The index finds the same folders as a comparison with every mount of the stack.
 func TestFoldersFindAllOverlaps(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := testseed.Rand(t)
 	paths := []string{"/srv", "/srv/a", "/srv/a/b", "/srv/a/b/c", "/srv/a-b", "/srv/a.b/c", "/srv/ab", "/data"}
 	for range 300 {
 		stack := &api.StackSpec{}

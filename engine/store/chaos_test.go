@@ -11,28 +11,7 @@ import (
 	"orch/engine/store"
 )
 
-// seeded returns a random source that ORCH_SEED makes repeatable. (The test's actions are repeated, not
-// raft's timing.)
-func seeded(t testing.TB) *rand.Rand {
-	t.Helper()
-	seed := rand.Uint64()
-	if given := os.Getenv("ORCH_SEED"); given != "" {
-		n, err := strconv.ParseUint(given, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		seed = n
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("to repeat it: ORCH_SEED=%d", seed)
-		}
-	})
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
-
-// disturb causes a fault in g and returns its description.
+// disturb causes a fault in g and returns its description. A seed repeats the faults, but not raft's timing.
 func (g *group) disturb(t testing.TB, r *rand.Rand) string {
 	t.Helper()
 	m := g.all[r.IntN(len(g.all))]

@@ -3,7 +3,6 @@ package store_test
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/store"
+	"orch/internal/testseed"
 )
 
 func replicated(c store.Config) store.Config {
@@ -72,7 +72,7 @@ func TestIntactPagesPass(t *testing.T) {
 	bolt, err := raftboltdb.New(raftboltdb.Options{Path: path, NoSync: true})
 	require.NoError(t, err)
 	defer bolt.Close()
-	r := rand.New(rand.NewPCG(1, 2))
+	r := testseed.Rand(t)
 	first, next := uint64(1), uint64(1)
 	for range 300 {
 		switch some := r.Uint64N(next - first + 1); r.IntN(12) {

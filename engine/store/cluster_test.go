@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
 	"orch/engine/store"
+	"orch/internal/testseed"
 )
 
 // Engines stop and start during writes: acknowledged changes are kept, and all engines reach the same
@@ -16,9 +16,7 @@ import (
 func TestThreeStoresAgree(t *testing.T) {
 	t.Parallel()
 	g := trio(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testseed.Rand(t)
 	n := 0
 	some := func(count int) {
 		for range count {

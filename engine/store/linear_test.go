@@ -18,6 +18,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/store"
+	"orch/internal/testseed"
 )
 
 // putRelease is a compare-and-set: it succeeds if the stack's newest release is the one that it is based
@@ -181,7 +182,7 @@ func one(ctx context.Context, s *store.Store, op stackOp) (stackIs, error) {
 // history, whatever faults hosts and links have. ORCH_SOAK=200 runs 200 rounds of faults.
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
-	g, r, h := trio(t), seeded(t), &history{began: time.Now()}
+	g, r, h := trio(t), testseed.Rand(t), &history{began: time.Now()}
 	ctx, stop := context.WithCancel(context.Background())
 	var clients sync.WaitGroup
 	defer clients.Wait()

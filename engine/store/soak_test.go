@@ -15,6 +15,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/store"
+	"orch/internal/testseed"
 )
 
 // putOperator returns a command whose cost doesn't depend on the number of rows.
@@ -77,7 +78,7 @@ func (g *group) write(ctx context.Context, prefix string, l *ledger, r *rand.Ran
 // effect, and all engines reach the same state.
 func TestSoak(t *testing.T) {
 	t.Parallel()
-	r := seeded(t)
+	r := testseed.Rand(t)
 	g := trio(t)
 	l := &ledger{}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -2,15 +2,16 @@ package ratelimit
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
+
+	"orch/internal/testseed"
 )
 
 // The limiter agrees with a bucket that counts its tokens.
 func TestLimiterIsATokenBucket(t *testing.T) {
 	const token, burst = 400 * time.Millisecond, 4
-	random, now := rand.New(rand.NewPCG(1, 2)), time.Unix(0, 0)
+	random, now := testseed.Rand(t), time.Unix(0, 0)
 	l := New(token, burst, now)
 	spellings := [][]string{
 		{"192.0.2.1", "::ffff:192.0.2.1"}, {"192.0.2.2"}, {"2001:db8::1", "2001:db8::a:2"}, {"", "?"},

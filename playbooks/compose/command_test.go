@@ -2,7 +2,6 @@ package compose_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"orch/engine/api"
+	"orch/internal/testseed"
 	"orch/playbooks/compose"
 	"orch/playbooks/compose/project"
 	"orch/playbooks/eval"
@@ -19,7 +19,7 @@ import (
 
 // Whatever a secret's value is, a command has the words that compose-go makes of it, and the playbook lacks the value.
 func TestCommandsWithSecretsHaveTheWordsOfCompose(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := testseed.Rand(t)
 	pick := func(n int, from ...string) (s string) {
 		for range n {
 			s += from[random.IntN(len(from))]

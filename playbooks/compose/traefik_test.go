@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"orch/engine/api"
+	"orch/internal/testseed"
 	"orch/playbooks/compose"
 	"orch/playbooks/compose/project"
 	"orch/playbooks/eval"
@@ -239,26 +240,27 @@ func TestRoutesAreNoMoreOpenThanTraefik(t *testing.T) {
 	const projects = 300
 	path, served, withLogin := filepath.Join(t.TempDir(), "compose.yml"), 0, 0
 	carried := map[string]int{}
-	for seed := range uint64(projects) {
-		file, entries, routers := someProject(rand.New(rand.NewPCG(seed, 0)))
+	random := testseed.Rand(t)
+	for n := range projects {
+		file, entries, routers := someProject(random)
 		if err := os.WriteFile(path, []byte(strings.ReplaceAll(file, "$", "$$")), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		p, err := project.Read(t.Context(), project.Options{Files: []string{path}})
 		if err != nil {
-			t.Fatalf("seed %d: %v\n%s", seed, err, file)
+			t.Fatalf("case %d: %v\n%s", n, err, file)
 		}
 		made, err := compose.Import(p, compose.Options{Name: "shop"})
 		if err != nil {
-			t.Fatalf("seed %d: %v\n%s", seed, err, file)
+			t.Fatalf("case %d: %v\n%s", n, err, file)
 		}
 		result, err := eval.Eval(t.Context(), eval.Options{Bundle: bundle(made)})
 		if err != nil {
-			t.Fatalf("seed %d: %v\n%s", seed, err, made.Text)
+			t.Fatalf("case %d: %v\n%s", n, err, made.Text)
 		}
 		isOff := strings.Contains(string(made.Text), `tls = "off"`)
 		if isOff && !strings.Contains(fmt.Sprint(made.Notes), `tls = "off"`) {
-			t.Fatalf("seed %d: plain HTTP isn't announced\n%s", seed, made.Text)
+			t.Fatalf("case %d: plain HTTP isn't announced\n%s", n, made.Text)
 		}
 		for _, option := range []string{"forward_auth =", "rate_limit =", "compress ="} {
 			carried[option] += min(1, strings.Count(string(made.Text), option))
@@ -270,7 +272,7 @@ func TestRoutesAreNoMoreOpenThanTraefik(t *testing.T) {
 				continue
 			}
 			if !isServedByTraefik(entries, routers, v, service) {
-				t.Fatalf("seed %d: %s gets %+v, which Traefik rejects\n%s\n%s", seed, service, v, file, made.Text)
+				t.Fatalf("case %d: %s gets %+v, which Traefik rejects\n%s\n%s", n, service, v, file, made.Text)
 			}
 			v.user = ""
 			isServed, isLoginServed = true, isLoginServed || servedByRoutes(result.Spec, made.Secrets, v) == ""

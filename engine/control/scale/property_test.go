@@ -10,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/scale"
+	"orch/internal/testseed"
 )
 
 func randomDriver(r *rand.Rand) *driver {
@@ -55,8 +56,8 @@ func TestNoPolicyBreaksTheRules(t *testing.T) {
 		wish int32
 	}
 	seen := map[string]int{}
-	for seed := range uint64(300) {
-		r := rand.New(rand.NewPCG(seed, 0))
+	r := testseed.Rand(t)
+	for n := range 300 {
 		d := randomDriver(r)
 		a, elected := d.at.Spec, epoch
 		var wishes []past
@@ -79,7 +80,7 @@ func TestNoPolicyBreaksTheRules(t *testing.T) {
 			if c == nil {
 				continue
 			}
-			check := func(ok bool, what string) { require.True(t, ok, "seed %d, %s: %s: %v", seed, now, what, c) }
+			check := func(ok bool, what string) { require.True(t, ok, "case %d, %s: %s: %v", n, now, what, c) }
 			check(c.From == at.Count && c.To != c.From && c.To >= a.Min && c.To <= a.Max, "out of bounds")
 			check(!at.IsPinned, "it is pinned")
 			check(c.Kind == api.ScaleSleep || !d.wish.Failed, "the policy has failed")
@@ -108,20 +109,20 @@ func TestNoPolicyBreaksTheRules(t *testing.T) {
 
 // Once the count has followed a constant wish, no rollout, election, silent node or failure changes it.
 func TestAConstantLoadChangesNothing(t *testing.T) {
-	for seed := range uint64(100) {
-		r := rand.New(rand.NewPCG(seed, 1))
+	r := testseed.Rand(t)
+	for n := range 100 {
 		d := randomDriver(r)
 		count := 1 + r.Int32N(12)
 		d.wish.Count, d.reading.Requests = count, 1
 		d.until(100)
-		require.Equal(t, min(max(count, d.at.Spec.Min), d.at.Spec.Max), d.at.Count, "seed %d", seed)
+		require.Equal(t, min(max(count, d.at.Spec.Min), d.at.Spec.Max), d.at.Count, "case %d", n)
 		for range 1000 {
 			if disturb(d, r); r.IntN(100) == 0 {
 				d.Scaler = scale.Scaler{}
 			}
 			d.wish.Count, d.reading.Requests = count, 1
 			d.round()
-			require.Nil(t, d.last.Scale, "seed %d", seed)
+			require.Nil(t, d.last.Scale, "case %d", n)
 		}
 	}
 }

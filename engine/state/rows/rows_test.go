@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"weak"
+
+	"orch/internal/testseed"
 )
 
 type row struct {
@@ -122,11 +124,13 @@ func TestLoadCountsManyKeys(t *testing.T) {
 // Indexes, counts and rankings equal recomputed ones in every DB, whatever was started on it at the same time.
 func TestAgainstAMap(t *testing.T) {
 	all := []twin{{schema.Empty(), map[string]any{}}}
-	for round := range uint64(30) {
+	random := testseed.Rand(t)
+	for round := range 30 {
 		var work sync.WaitGroup
 		var forks [2]twin
 		for i := range forks {
-			work.Go(func() { forks[i] = all[len(all)-1].next(t, rand.New(rand.NewPCG(round, uint64(i)))) })
+			own := rand.New(rand.NewPCG(random.Uint64(), 0))
+			work.Go(func() { forks[i] = all[len(all)-1].next(t, own) })
 		}
 		work.Wait()
 		all = append(all, forks[:]...)

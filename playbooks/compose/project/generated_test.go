@@ -12,14 +12,17 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
+
+	"orch/internal/testseed"
 )
 
 var seeds = flag.Int("seeds", 60, "the number of projects for TestGeneratedProjectsMeanTheSame")
 
 func TestGeneratedProjectsMeanTheSame(t *testing.T) {
-	for seed := range *seeds {
-		t.Run(strconv.Itoa(seed), func(t *testing.T) {
-			g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), shell: map[string]string{}, port: 8000}
+	seed := testseed.Rand(t).Uint64()
+	for n := range *seeds {
+		t.Run(strconv.Itoa(n), func(t *testing.T) {
+			g := &generator{Rand: rand.New(rand.NewPCG(seed, uint64(n))), shell: map[string]string{}, port: 8000}
 			archive := g.project()
 			dir := filepath.Join(t.TempDir(), "shop")
 			if err := txtar.Write(archive, dir); err != nil {
