@@ -62,11 +62,13 @@ func isStrippedAmbiguous(r *Rule, exact, wildcard []*Rule, path []byte) bool {
 	if r.Prefix && mayClimb(rest) {
 		return true
 	}
-	isLoose := len(rest) > 0 && mayHaveHost(rest) && (rest[0] == '/' || rest[0] == '\\' || rest[0] == '%')
+	addsSlash := r.Prefix && len(rest) > 0 && rest[0] != '/' // so tasks can't tell "/appx" from "/app/x"
+	isLoose := bytes.HasPrefix(rest, []byte("%")) || mayStartWithSlash(bytes.TrimPrefix(rest, []byte("/")))
 	for _, of := range [...][]*Rule{exact, wildcard} {
 		for _, o := range of {
 			n, below := len(r.path), o.segments[min(len(r.segments), len(o.segments)):]
-			if len(o.path) > n && o.path[n] == '/' && o.path[:n] == r.path && o.hasGuards() &&
+			isBelow := len(o.path) > n && o.path[n] == '/' && o.path[:n] == r.path
+			if (isBelow || addsSlash && o != r && o.path == r.path) && o.hasGuards() &&
 				mayStartWith(rest, below, o.Prefix, isLoose) && o.isStricterThan(r) {
 				return true
 			}
@@ -141,11 +143,14 @@ func mayStartWith(path []byte, segments [][]byte, isPrefix, isLoose bool) bool {
 
 // mayClimb reports whether some reading of a path has the segment "..".
 func mayClimb(path []byte) (climbs bool) {
-	if !bytes.Contains(path, []byte("..")) && !mayHideDots(path) {
+	hidesDots := mayHideDots(path)
+	if !hidesDots && !bytes.Contains(path, []byte("..")) {
 		return false
 	}
 	eachPiece(path, func(name []byte, _ bool) bool {
-		climbs = string(bytes.TrimRight(name, " ")) == ".."
+		rest, hasDots := bytes.CutPrefix(bytes.TrimRight(name, " "), []byte(".."))
+		// "%2e%2e." may lose its last dot before it is decoded.
+		climbs = hasDots && (len(rest) == 0 || hidesDots && len(trimmed(rest)) == 0)
 		return !climbs
 	})
 	return climbs
@@ -164,17 +169,17 @@ func mayHideDots(path []byte) bool {
 
 // mayHaveHost reports whether a URL parser may take the start of a path for a host name, as in "//host/admin".
 func mayHaveHost(path []byte) bool {
-	if len(path) == 0 || path[0] != '/' {
-		return true
-	}
-	pieces, isFirstEmpty := 0, false
-	eachPiece(path[1:], func(name []byte, _ bool) bool {
-		if pieces++; pieces == 1 {
-			isFirstEmpty = len(name) == 0
-		}
-		return pieces == 1 && isFirstEmpty
+	return len(path) == 0 || path[0] != '/' || mayStartWithSlash(path[1:])
+}
+
+// mayStartWithSlash reports whether some reading of a text starts with a slash, also once "." segments are removed.
+func mayStartWithSlash(text []byte) (may bool) {
+	isEmpty := false
+	eachPiece(text, func(name []byte, inParameter bool) bool {
+		may, isEmpty = isEmpty, len(name) == 0
+		return !may && (inParameter || len(trimmed(name)) == 0)
 	})
-	return isFirstEmpty && pieces > 1
+	return may
 }
 
 // eachPiece decodes a path as often as that changes it, cuts it at slashes and backslashes, and calls yield with each

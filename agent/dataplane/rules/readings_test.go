@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/internal/testseed"
 )
 
 var (
@@ -76,8 +77,8 @@ func TestNoReadingGetsPastAGuard(t *testing.T) {
 		{Maintenance: &api.Maintenance{}},
 	}
 	passed, refused := 0, 0
-	for seed := range uint64(1000) {
-		r := rand.New(rand.NewPCG(seed, 0))
+	r := testseed.Rand(t)
+	for n := range 1000 {
 		var all []*api.Rule // those that win come first
 		isGuarded := map[*api.Rule]bool{}
 		for _, host := range []string{"a.test", "*.test"} {
@@ -125,7 +126,7 @@ func TestNoReadingGetsPastAGuard(t *testing.T) {
 						continue
 					}
 					if isGuarded[o] {
-						t.Fatalf("seed %d: %s may be read as %s, which %v guards; rules: %v", seed, sent, read, o, all)
+						t.Fatalf("case %d: %s may be read as %s, which %v guards; rules: %v", n, sent, read, o, all)
 					}
 					break
 				}
@@ -145,12 +146,19 @@ func TestAmbiguousPaths(t *testing.T) {
 		{Host: "a.test", Path: "/admin/same", Users: users},
 		{Host: "one.test", Path: "/", Users: users}, {Host: "part.test", Path: "/public"},
 		{Host: "sso.test", Path: "/", ForwardAuth: &api.ForwardAuth{Service: "sso"}},
+		{Host: "*.strip", Path: "/app", Prefix: true, StripPath: true}, {Host: "a.strip", Path: "/app", Users: users},
+		{Host: "b.strip", Path: "/app/admin", Users: users},
 	})
 	for request, want := range map[string]bool{
 		"a.test /admin/x/..%2f..%2fy": true, "a.test /ADMIN": true, "a.test /admin;x": true, "a.test //x/admin": true,
 		"a.test /admin/%6fpen": true, "a.test /x;%2fy/..;/admin": true, "a.test /%2561dmin": true,
 		"part.test /private/..%2fpublic": true, // the task would serve a path that has no route
 		"sso.test /admin/..%2fopen":      true, "sso.test /a%2Fb;c": false,
+
+		"a.test /.//x/admin": true, "a.test /%2e/./;a/x/admin": true, "a.test /./x/admin": false,
+		"b.strip /app.//x/admin": true, "b.strip /app;/x/admin": true, "b.strip /appx/admin": false,
+		"a.strip /appx": true, "a.strip /app/x": false, "b.strip /appx": false,
+		"a.test /admin/open/%2e%2e.": true, "a.test /admin/open/...": false,
 
 		"a.test /": false, "a.test /x/admin": false, "a.test /administrator": false, "a.test /x?/../admin": false,
 		"a.test /p/group%2Fadmin": false, "a.test /x/admin;jsessionid=1": false, "a.test /a/../b": false,
