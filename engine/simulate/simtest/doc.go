@@ -148,6 +148,7 @@
 //	    volume_wiped_disk volume_unmounted_disk volume_fresh_host_of_the_same_name volume_adopt
 //	    volume_abandon TestNeverSilentlyEmpty TestDataSurvivesFaults TestAdviceResolvesWaits
 //	    volume_dropped_before_a_start volume_of_a_former_global_task
+//	    volume_adopt_beside_a_global_service
 //	a host that joins again is recognised by its data:
 //	    volume_returns_under_a_new_id volume_returns_with_other_replicas
 //	nothing is overwritten or deleted at once:

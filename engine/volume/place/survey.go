@@ -36,7 +36,8 @@ func (l *Ledger) survey(g *Groups, stack string, d spec.Data) *survey {
 		users: map[string]int{},
 	}
 	for _, row := range l.Rows(stack, d) {
-		used, ofGlobal := false, len(g.global[d.Name]) > 0 && !row.Unowned
+		isBrought := row.Unowned || row.Adopted && len(row.Slots) == 0 // by an operator, for whichever service
+		used, ofGlobal := false, len(g.global[d.Name]) > 0 && !isBrought
 		for _, slot := range row.Slots {
 			s.own[slot] = append(s.own[slot], row)
 			service, key := splitSlot(slot)
