@@ -39,6 +39,8 @@ type dataset struct {
 	writes []simulate.Write // all that were acknowledged
 	slots  []string         // whose tasks have had it last
 	known  bool             // the leader has had a report of it
+	// seenEmpty is set once the leader has had a report of its copy from before the first write.
+	seenEmpty bool
 	// optional is set once tasks may do without it: it is declared with on_remove = "delete", or was destroyed before
 	// the cluster knew of it.
 	optional bool
@@ -182,12 +184,18 @@ func (o *oracle) assign(slot string, to *dataset) {
 	to.slots = append(to.slots, slot)
 }
 
-// removed notes that a host has left the cluster. What it has that was never adopted leaves with it.
-func (o *oracle) removed(host string) {
-	o.rejoined[host] = true
+// removed notes that a host has left the cluster. What it has that was never adopted leaves with it. So does an
+// unused copy that it has only ever reported as empty, if it is up: the cluster knows of no data there.
+func (o *oracle) removed(n *api.Node) {
+	isDeclared := func(slot string) bool {
+		v := o.world.State.View()
+		return state.Declared(v.Slot(slot)) && !v.Service(v.Slot(slot).ServiceId).GetRemoved()
+	}
+	o.rejoined[n.Name] = true
 	o.releaseHosts()
 	for _, d := range o.sets {
-		d.optional = d.optional || d.copy.Host == host && d.copy.Unowned && !d.known
+		seemsNeedless := d.seenEmpty && n.Status == api.NodeUp && !slices.ContainsFunc(d.slots, isDeclared)
+		d.optional = d.optional || d.copy.Host == n.Name && (d.copy.Unowned || seemsNeedless) && !d.known
 	}
 }
 
@@ -303,9 +311,11 @@ func (o *oracle) Wrote(c *simulate.Copy) {
 // Reported implements simulate.Witness.
 func (o *oracle) Reported(host string, r *api.VolumeReport) {
 	for _, d := range o.sets {
-		d.known = d.known || d.copy.Host == host && slices.ContainsFunc(r.Held, func(h *api.HostVolume) bool {
-			return h.Place == d.copy.Name && !h.Empty && !h.Unowned
-		})
+		for _, h := range r.Held {
+			if d.copy.Host == host && h.Place == d.copy.Name && !h.Unowned {
+				d.known, d.seenEmpty = d.known || !h.Empty, d.seenEmpty || h.Empty
+			}
+		}
 	}
 }
 

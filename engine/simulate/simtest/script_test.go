@@ -47,6 +47,9 @@ func transcripts(t *testing.T, strategy rollout.Strategy) {
 		s.Strategy, s.Prober = strategy, s
 		s.Committed = func(v state.View, deltas []state.Delta) error {
 			for _, d := range deltas {
+				if gone, is := d.Before.(*api.Node); is && d.After == nil && s.oracle != nil {
+					s.oracle.removed(gone)
+				}
 				s.describeScale(d)
 				if text := s.Describe(d); text != "" {
 					s.out.WriteString(text + "\n")

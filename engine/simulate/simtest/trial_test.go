@@ -49,7 +49,7 @@ func newTrial(t failer, w *simulate.World) *trial {
 func (r *trial) committed(_ state.View, deltas []state.Delta) error {
 	for _, d := range deltas {
 		if gone, is := d.Before.(*api.Node); is && d.After == nil {
-			r.oracle.removed(gone.Name)
+			r.oracle.removed(gone)
 		}
 		svc, _ := d.After.(*api.Service)
 		if svc.GetRemoved() || svc.GetStableVersion() != "" && svc.Version != svc.StableVersion {
