@@ -187,14 +187,10 @@ func (o *oracle) assign(slot string, to *dataset) {
 // removed notes that a host has left the cluster. What it has that was never adopted leaves with it. So does an
 // unused copy that it has only ever reported as empty, if it is up: the cluster knows of no data there.
 func (o *oracle) removed(n *api.Node) {
-	isDeclared := func(slot string) bool {
-		v := o.world.State.View()
-		return state.Declared(v.Slot(slot)) && !v.Service(v.Slot(slot).ServiceId).GetRemoved()
-	}
 	o.rejoined[n.Name] = true
 	o.releaseHosts()
 	for _, d := range o.sets {
-		seemsNeedless := d.seenEmpty && n.Status == api.NodeUp && !slices.ContainsFunc(d.slots, isDeclared)
+		seemsNeedless := d.seenEmpty && n.Status == api.NodeUp && !slices.ContainsFunc(d.slots, o.isDeclared)
 		d.optional = d.optional || d.copy.Host == n.Name && (d.copy.Unowned || seemsNeedless) && !d.known
 	}
 }
@@ -231,6 +227,28 @@ func (o *oracle) isDue(t *api.Task, d *dataset) bool {
 		heir := state.SlotID(t.ServiceId, key) // the slot itself, or the one that succeeds it in a renamed service
 		return isOfNode(slot) || heir != t.SlotId && (heir == slot || state.Declared(v.Slot(heir)))
 	})
+}
+
+// hasChoice reports whether a slot has never had a volume, while slots that were scaled away have left several copies
+// with data. Only an operator may choose between those.
+func (o *oracle) hasChoice(slot, id string) bool {
+	left := 0
+	for _, d := range o.sets {
+		switch {
+		case d.id != id:
+		case slices.Contains(d.slots, slot):
+			return false
+		case len(d.writes) > 0 && !slices.ContainsFunc(d.slots, o.isDeclared):
+			left++
+		}
+	}
+	return left > 1
+}
+
+// isDeclared reports whether the stack still wants a slot.
+func (o *oracle) isDeclared(slot string) bool {
+	v := o.world.State.View()
+	return state.Declared(v.Slot(slot)) && !v.Service(v.Slot(slot).ServiceId).GetRemoved()
 }
 
 // isOfNode reports whether a slot is of a global service.

@@ -56,9 +56,21 @@ func (c *chance) checkRecovers() {
 			c.run(time.Hour, 0)
 		}
 	}
+	for range 20 {
+		idle := c.idle()
+		maps.DeleteFunc(idle, func(slot, why string) bool {
+			m := ambiguous.FindStringSubmatch(why)
+			return m == nil || !c.oracle.hasChoice(slot, m[1])
+		})
+		if !c.followAdvice(idle) {
+			break
+		}
+	}
 	c.checkRunningUnlessSplit()
 	c.expire()
 }
+
+var ambiguous = regexp.MustCompile(`^volume "(.*)" has a copy on each of the nodes`)
 
 // checkRunningUnlessSplit is like checkRunning, unless an operator's import or adoption has put the volumes of one slot
 // on two nodes. The move that joins them may need other decisions first.
@@ -100,7 +112,7 @@ func TestAdviceResolvesWaits(t *testing.T) {
 func (c *chance) resolve() {
 	c.finish()
 	for range 20 {
-		if !c.followAdvice() {
+		if !c.followAdvice(c.idle()) {
 			return
 		}
 	}
@@ -116,8 +128,7 @@ func (r *trial) isEmpty(row *api.Volume) bool {
 var advice = regexp.MustCompile("`orch volume (abandon|adopt|move) ([^`]*)`")
 
 // followAdvice runs the last command that the wait of a slot names, and reports whether there was one.
-func (c *chance) followAdvice() bool {
-	idle := c.idle()
+func (c *chance) followAdvice(idle map[string]string) bool {
 	for _, slot := range slices.Sorted(maps.Keys(idle)) {
 		commands := advice.FindAllStringSubmatch(idle[slot], -1)
 		if commands == nil {
