@@ -73,7 +73,14 @@ func (s *Server) decideVolume(
 		if err != nil {
 			return nil, coded(err)
 		}
-		out = &api.VolumeResponse{Volumes: slices.Clone(c.GetPut())}
+		out = &api.VolumeResponse{}
+		for _, row := range c.GetPut() {
+			if row.Kind != api.VolumeManaged && row.Trash.GetPurge() { // only the row goes, once its node has seen it
+				out.Forgotten = append(out.Forgotten, v.Volume(row.Key()))
+			} else {
+				out.Volumes = append(out.Volumes, row)
+			}
+		}
 		for _, row := range c.GetDelete() {
 			out.Forgotten = append(out.Forgotten, v.Volume(row.Key()))
 		}

@@ -118,7 +118,8 @@ func (a *agent) purge(w *World) {
 	for _, c := range d.sorted() {
 		at := location{c.runtime, c.Name}
 		if c.filledBy != "" && rows.First(func(v *api.Volume) bool {
-			return v.NodeId == a.node && !v.InTrash() && locateRow(v, v.Generation) == at
+			isMoved := !ordered.IsManaged(v) && v.Operation.GetId() == c.filledBy
+			return v.NodeId == a.node && (!v.InTrash() || isMoved) && locateRow(v, v.Generation) == at
 		}) != nil {
 			c.filledBy = ""
 		}

@@ -8,6 +8,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 )
 
 // edit collects changes of rows.
@@ -51,6 +52,20 @@ func (e *edit) row(old *api.Volume) *api.Volume {
 }
 
 func (e *edit) delete(old *api.Volume) { e.set(old.Key(), nil) }
+
+// forget deletes a row and leaves its data alone. If a move has brought a folder or an external volume to its node, the
+// row stays as purged until that node has seen it: an agent that misses the commit would undo the move.
+func (e *edit) forget(old *api.Volume) {
+	n := e.view.Node(old.NodeId)
+	if old.Kind == api.VolumeManaged || old.Operation == nil || n == nil || !state.KnowsRows(n) {
+		e.delete(old)
+		return
+	}
+	if !old.InTrash() {
+		e.trash(old, phrase.TrashRemoved, "")
+	}
+	e.row(old).Trash.Purge = true
+}
 
 // add gives a new row its number and its node.
 func (e *edit) add(row *api.Volume, n *api.Node) {

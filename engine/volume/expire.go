@@ -32,7 +32,7 @@ func expire(v state.View, now time.Time) (commands []*api.Command, wake time.Tim
 				wake = until
 			}
 		case n == nil, row.Kind != api.VolumeManaged:
-			e.delete(row)
+			e.forget(row)
 		case n.Status == api.NodeUp && state.KnowsRows(n) && !isLastResort(v, row) && len(borrowers(v, row)) == 0:
 			e.row(row).Trash.Purge = true
 		}

@@ -32,7 +32,7 @@ func Remove(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.
 		case row.Unowned:
 			e.trash(row, phrase.TrashSetAside, by)
 		case row.Kind != api.VolumeManaged, !row.Exists, HasNoTrash(v, row):
-			e.delete(row)
+			e.forget(row)
 		default:
 			e.trash(row, phrase.TrashRemoved, by)
 		}
@@ -115,7 +115,7 @@ func Purge(v state.View, r *api.VolumeRequest, _ string, now time.Time) (*api.Ch
 		case row.Busy():
 			return nil, checkIdle(row)
 		case v.Node(row.NodeId) == nil, !isListed(row) && isKept(row):
-			e.delete(row)
+			e.forget(row)
 		case row.Unowned:
 			return nil, refuse(state.InUse, "volume %q on node %q isn't this cluster's, so orch doesn't delete "+
 				"it: run `docker volume rm %s` there", row.Id, row.NodeName, api.VolumeName(row.Id, row.Generation))

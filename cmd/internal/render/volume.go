@@ -114,7 +114,9 @@ func TrashState(row *api.Volume) (until, why string) {
 			why += " (incomplete)"
 		}
 	}
-	if trash.GetPurge() {
+	if trash.GetPurge() && (row.Kind == api.VolumeFolder || row.Kind == api.VolumeExternal) {
+		until = "its node responds"
+	} else if trash.GetPurge() {
 		until = "being deleted"
 	} else if trash.GetUntil() != nil {
 		until = trash.Until.AsTime().Local().Format("2006-01-02 15:04")

@@ -25,6 +25,8 @@ func volumeEvent(v *api.Volume, kind, message string) *api.Event {
 // volumeEvents returns the events of a change of a volume's row. One of the two may be nil.
 func volumeEvents(before, after *api.Volume) (all []*api.Event) {
 	switch {
+	case after == nil && before.InTrash() && (before.Kind == api.VolumeFolder || before.Kind == api.VolumeExternal):
+		return append(all, volumeEvent(before, "purged", "it is no longer tracked on "+before.NodeName))
 	case after == nil && before.InTrash():
 		return append(all, volumeEvent(before, "purged", "the copy in the trash on "+before.NodeName+" is gone"))
 	case after == nil:

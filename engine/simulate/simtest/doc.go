@@ -156,6 +156,7 @@
 //	    volume_trash volume_import volume_undelete_one_replica
 //	    volume_trashed_before_it_exists
 //	    volume_reported_empty_leaves
+//	    volume_forgotten_after_a_move
 //	volumes move with their tasks; no write is lost, and no task is left stopped:
 //	    volume_move volume_move_of_a_group volume_move_max_stop volume_move_fails volume_move_for_a_release
 //	    volume_move_stop_has_a_deadline volume_move_fails_after_the_commit TestMoveSurvivesAnyFault

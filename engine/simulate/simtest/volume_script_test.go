@@ -10,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/simulate"
+	"orch/engine/state"
 	"orch/engine/volume"
 )
 
@@ -71,6 +72,17 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 		s.Reboot(arg(0))
 	case "cut": // the leader doesn't notice until node-down
 		s.Cut(arg(0))
+	case "cut-at-commit": // NODE; it doesn't hear of the next commit of an operation
+		describe, node := s.Committed, arg(0)
+		s.Committed = func(v state.View, deltas []state.Delta) error {
+			for _, d := range deltas {
+				if row, _ := d.After.(*api.Volume); row.GetOperation().Committed() {
+					s.Cut(node)
+					s.Committed = describe
+				}
+			}
+			return describe(v, deltas)
+		}
 	case "restart-agent":
 		s.RestartAgent(arg(0))
 	case "delay-reports": // NODE on|off
