@@ -15,12 +15,16 @@ REPLACED := github.com/santhosh-tekuri/jsonschema/v6/...
 export CGO_ENABLED ?= 0
 # With the same flags, the program, the tests and what they build share Go's cache.
 export GOFLAGS += -trimpath
+# The same commit gets the same verdict. `make search` tries other seeds.
+export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := all
-.PHONY: all install uninstall dist help demo build test check lint test-hosts test-docker29 test-vm bench bench-cluster bench-network bench-scale soak fmt docs screenshots proto clean FORCE
+.PHONY: all install uninstall dist help demo build check lint fmt docs screenshots proto clean FORCE \
+	test test-all test-race test-race-core test-hosts test-hosts-core test-browser test-install test-arm64 \
+	test-unprivileged test-demo test-docker29 test-vm search slowest bench bench-cluster bench-network bench-scale soak
 
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 all: bin/orch bin/share $(other-binaries) ## what `make install` installs; this is the default
 	@touch bin/.built
@@ -58,8 +62,9 @@ bin/share: bin/orch FORCE
 bin/demo: FORCE
 	go build -ldflags '-s -w' -o $@ ./cmd/demo
 
+# In `make check test`, the fast tests run only once, with all others.
 check: lint build ## gofmt, vet, staticcheck and the fast tests: before each commit
-	ORCH_TEST_BIN=$(CURDIR)/bin go test -short -vet=off -p 4 ./...
+	$(if $(filter test,$(MAKECMDGOALS)),,ORCH_TEST_BIN=$(CURDIR)/bin go test -short -vet=off -p 4 ./...)
 
 # $(call cross-vet,OS,ARCH) vets the packages that orch links on another platform, with their tests. The tests of
 # cmd/orch itself need Linux, so its other files are named.
@@ -75,31 +80,67 @@ lint:
 	$(call cross-vet,linux,arm64)
 	go tool staticcheck ./... $(REPLACED)
 
-# The packages whose tests start hosts, a browser, the demo's databases or virtual machines.
-with-hosts := ./cmd/e2e/hosts ./cmd/e2e/browser ./cmd/e2e/install ./cmd/internal/testhosts ./cmd/demo
-with-guests := ./cmd/e2e/vm
-# Those that compute on one goroutine or run orch as a program, where the race detector has nothing to find.
-raceless := ./cmd/e2e/... ./cmd/orch ./builtins/... ./engine/simulate/... ./engine/spec/... \
-	./engine/control/reconcile ./playbooks/compose/... ./playbooks/packages
 # $(call packages,A,B) lists the packages of A that aren't in B.
 packages = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
-# $(call run-tests,NAME) runs `go test` and keeps the results in bin/NAME.json.
+# $(call print-slowest,FILES) prints the ten slowest tests in files of `go test -json`.
+print-slowest = echo; echo 'The slowest tests:'; cat $(1) | go tool gotestsum tool slowest --num 10
+# $(call run-tests,ARGUMENTS) runs `go test`, and keeps the results in bin/TARGET.json. RUN=PATTERN selects tests.
 run-tests = ORCH_TEST_BIN=$(CURDIR)/bin GORACE=atexit_sleep_ms=0 \
-	go tool gotestsum --format standard-quiet --jsonfile bin/$(1).json -- -vet=off -timeout 70m
+	go tool gotestsum --format pkgname --format-hide-empty-pkg --jsonfile bin/$@.json -- \
+	-vet=off -timeout 70m $(if $(RUN),-run '$(value RUN)') $(1); \
+	status=$$?; $(call print-slowest,bin/$@.json); exit $$status
+
+with-hosts := ./cmd/e2e/hosts ./cmd/internal/testhosts
+# The packages and tests that `make test` leaves to other targets.
+other-packages := $(with-hosts) ./cmd/e2e/arm64 ./cmd/e2e/browser ./cmd/e2e/install ./cmd/e2e/vm
+demo-tests := ^TestTickOn
+# Those that compute on one goroutine or run orch as a program, where the race detector has nothing to find.
+raceless := $(with-hosts) ./cmd/demo ./cmd/e2e/... ./cmd/orch ./builtins/... ./engine/simulate/... ./engine/spec/... \
+	./engine/control/reconcile ./playbooks/compose/... ./playbooks/packages
+# Those whose code or tests start a goroutine or have a mutex.
+concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
+	'^\s*go [a-zA-Z]|\.Go\b|sync\.(RW)?Mutex' ./agent ./cmd ./engine ./internal ./playbooks)))
 
 # Many tests wait more than they compute, so four packages run at once, the longest first.
-test: build ## the tests for one machine; it lists those that lack root or a program; RACE=1: with the race detector
-ifdef RACE
-	@CGO_ENABLED=1 $(call run-tests,test-race) -p 4 -race $(call packages,./...,$(with-hosts) $(raceless))
-	@$(call run-tests,test) -p 4 $(call packages,$(raceless),$(with-hosts) $(with-guests))
-	go test -vet=off -run BoundsMemory ./playbooks/eval # the race detector leaves no room for these limits
-else
-	@$(call run-tests,test) -p 4 $(call packages,./cmd/e2e/... ./...,$(with-hosts) $(with-guests))
-endif
+test: build $(if $(RACE),test-race) ## the tests for one machine; it lists those that lack root or a program
 	bin/orch test playbooks/
+	@$(call run-tests,-p 4 -skip '$(demo-tests)' $(call packages,./cmd/e2e/... ./...,$(other-packages)))
 
-test-hosts: build ## the tests on several hosts and in a browser, one set of hosts at a time; needs root and Docker
-	@$(call run-tests,test-hosts) -p 1 $(with-hosts)
+test-all: ## check, test, the demos and the targets down to test-demo; installs missing packages, so it needs root
+	@.ci/run --all
+
+test-race: build ## the tests for one machine with the race detector; needs a C compiler
+	@CGO_ENABLED=1 $(call run-tests,-p 4 -race $(call packages,./...,$(raceless)))
+
+test-race-core: build ## CI's part of test-race: the fast tests of the packages where goroutines meet
+	@CGO_ENABLED=1 $(call run-tests,-p 4 -race -short $(call packages,$(concurrent),$(raceless)))
+
+test-hosts: build ## the tests on several hosts, one set of hosts at a time; needs root and Docker
+	@$(call run-tests,-p 1 $(with-hosts))
+
+test-hosts-core: build ## CI's part of test-hosts
+	@$(call run-tests,./cmd/e2e/hosts $(if $(RUN),,-args -core))
+
+test-browser: build ## the web UI and routes in Chromium; needs root and Docker
+	@$(call run-tests,./cmd/e2e/browser)
+
+test-install: build ## the .deb and `make install` of the last commit, on fresh hosts; needs root and Docker
+	@$(call run-tests,./cmd/e2e/install)
+
+test-arm64: build ## the program for linux/arm64; needs qemu-user
+	@$(call run-tests,./cmd/e2e/arm64)
+
+test-unprivileged: ## the tests that start tasks, as a user who may only use Docker; needs root
+	.ci/unprivileged
+
+test-demo: build ## how the demo recovers from faults, with InfluxDB and Telegraf built from source
+	@$(call run-tests,$(if $(RUN),,-run '$(demo-tests)') ./cmd/demo)
+
+slowest:
+	@$(call print-slowest,bin/test*.json)
+
+search: ## all properties with fresh seeds, for MINUTES=30; prints the command that repeats each failure
+	go run ./cmd/search -minutes $(or $(MINUTES),30)
 
 test-docker29: build ## what needs Docker, with Docker 29, which is built from its sources once; needs root and libseccomp-dev
 	.ci/docker29

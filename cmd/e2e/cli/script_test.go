@@ -21,6 +21,9 @@ import (
 // TestScript runs testdata/script/*.txtar: what an operator types, and the expected output. Each script has a cluster
 // of its own, on plain processes.
 func TestScript(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs real daemons: not with -short")
+	}
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,

@@ -3,10 +3,30 @@
 package hosts
 
 import (
+	"flag"
 	"os"
+	"path"
+	"reflect"
+	"runtime"
+	"strings"
 	"testing"
 
 	"orch/cmd/e2e"
 )
 
-func TestMain(m *testing.M) { os.Exit(e2e.Main(m)) }
+// coreTests run for every change. They are listed as functions, so that none can drop out of CI by being renamed.
+var coreTests = []func(*testing.T){
+	TestClusterOnHosts, TestTutorial, TestUpgradeTakesOver, TestDatabase, TestEverythingComesBackFromNothing,
+	TestRoutesOnHosts,
+}
+
+func TestMain(m *testing.M) {
+	flag.BoolFunc("core", "run only the tests of `make test-hosts-core`", func(string) error {
+		var names []string
+		for _, test := range coreTests {
+			names = append(names, path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())[1:])
+		}
+		return flag.Set("test.run", "^("+strings.Join(names, "|")+")$")
+	})
+	os.Exit(e2e.Main(m))
+}
