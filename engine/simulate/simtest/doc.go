@@ -144,6 +144,7 @@
 //	tasks run where their data is:
 //	    volume_folder_ties_its_slot volume_shared volume_outlives_its_slots volume_drain
 //	    volume_shared_while_scaled volume_renamed_global volume_upgrade TestUpgradeKeepsData
+//	    volume_of_a_slot_changes_hands
 //	a task never starts on an empty volume if there is data, unless an operator has said so:
 //	    volume_wiped_disk volume_unmounted_disk volume_fresh_host_of_the_same_name volume_adopt
 //	    volume_abandon TestNeverSilentlyEmpty TestDataSurvivesFaults TestAdviceResolvesWaits

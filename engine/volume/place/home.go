@@ -94,7 +94,7 @@ func (l *Ledger) stays(h *Home, node string) bool {
 func (l *Ledger) find(h *Home, version string, surge bool) {
 	for _, n := range h.needs {
 		undeclared := !h.groups.uses(h.svc.Name, h.key, n.Name) // the task is of yet another release
-		n.shared = l.isShared(h, n.Name) || undeclared && len(h.groups.mounters[n.Name]) > 0
+		n.shared = l.isShared(h, n.Name) || l.isStillShared(h, n) || undeclared && len(h.groups.mounters[n.Name]) > 0
 	}
 	// A task of the previous version joins the group that its slot is about to have, or its data would stay apart.
 	grouping := l.groupsOf(h.svc.Stack, h.svc.Release)
@@ -148,6 +148,17 @@ func (l *Ledger) isShared(h *Home, name string) bool {
 	}
 	return l.groupsOf(h.svc.Stack, h.svc.Release).IsShared(name) ||
 		slices.ContainsFunc(h.groups.users[name], func(m Member) bool { return m.Service.Name != h.svc.Name })
+}
+
+// isStillShared reports whether a slot's data is used by a slot that another service has beyond its count, as before it
+// is scaled down. The release's groups don't know that slot.
+func (l *Ledger) isStillShared(h *Home, n *need) bool {
+	for name := range l.survey(h.groups, h.svc.Stack, n.Data).usedBy {
+		if name != h.svc.Name && !slices.Contains(h.groups.mounters[n.Name], h.groups.services[name]) {
+			return true
+		}
+	}
+	return false
 }
 
 // choose sets the node that has all of a task's data, or the reason why there isn't exactly one.
