@@ -50,7 +50,8 @@ func (p *Painter) Block(text string) {
 	lines := layout(text, p.Width, room)
 	var out strings.Builder
 	same, up := 0, p.above()
-	if p.at == p.Width {
+	isIntact := p.at == p.Width && up <= room // the cursor can't reach lines that have left the screen
+	if isIntact {
 		for same < min(len(lines), up) && lines[same] == p.painted[same] {
 			same++
 		}
@@ -59,7 +60,7 @@ func (p *Painter) Block(text string) {
 	if up > 0 {
 		fmt.Fprintf(&out, "\x1b[%dA\r", up)
 	}
-	if p.at != p.Width && up > 0 {
+	if !isIntact && up > 0 {
 		out.WriteString("\x1b[J")
 		p.painted = nil
 	}

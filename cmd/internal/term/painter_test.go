@@ -148,6 +148,16 @@ func TestPainterWritesWhatChanged(t *testing.T) {
 	}
 }
 
+func TestPainterRepaintsOnALowerScreen(t *testing.T) {
+	s := newScreen(t, 14, 4)
+	p := paintOn(s)
+	p.Block("a\nb\nc\n")
+	s.resize(14, 3)
+	if p.Block("d\nb\n"); s.text() != "a\nd\nb\n" {
+		t.Errorf("got\n%s", s.text())
+	}
+}
+
 func TestWrap(t *testing.T) {
 	s := newScreen(t, 40, 12)
 	p := paintOn(s)
