@@ -22,11 +22,17 @@ func TestNeverTwoAtOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := simtest.New()
 		w.Break("bad", "it broke", -1, -1)
-		w.Committed = func(v state.View, _ []state.Delta) error {
+		held := map[string]bool{} // a node that is cut off may have a task for longer than the state does
+		w.Committed = func(_ state.View, deltas []state.Delta) error {
+			for _, d := range deltas {
+				if task, is := d.After.(*api.Task); is {
+					held[task.Id] = task.Hold
+				}
+			}
 			runs := map[string]bool{}
 			for _, id := range strings.Fields(w.Really()) {
 				// A task on hold is listed while it is stopping, although it never started.
-				if service, _, isTask := strings.Cut(id, "."); isTask && !v.Task(id).GetHold() {
+				if service, _, isTask := strings.Cut(id, "."); isTask && !held[id] {
 					if runs[service] {
 						return fmt.Errorf("two tasks of %s run at once:\n%s", service, w.Really())
 					}
