@@ -180,7 +180,10 @@ func (e *edit) choose(old *api.Volume, by string) error {
 	row := e.row(old)
 	row.Trash, row.Outdated, row.Restored, row.ChosenAt = nil, false, false, timestamppb.New(e.now)
 	if row.Unowned {
-		row.Unowned, row.Adopted, row.Exists, row.Mark, row.Empty = false, true, true, "", false
+		if row.Exists { // the mark is of the data that this copy has replaced
+			row.Mark = ""
+		}
+		row.Unowned, row.Adopted, row.Exists, row.Empty = false, true, true, false
 	}
 	for _, rival := range rivals {
 		if !e.has(rival.Key()) {

@@ -119,13 +119,18 @@ func see(row *api.Volume, h *api.HostVolume) {
 	switch {
 	case h == nil:
 		if row.Missing = row.Exists; !row.Exists {
-			row.Former = ""
+			row.Former, row.Mark = "", ""
 		}
 	case row.Exists && !row.Empty && h.Empty && row.Mark != "" && h.Mark != "" && h.Mark != row.Mark:
 		row.Missing = true
 	case h.Unowned && !row.Adopted:
 		if row.Unowned = true; slices.Contains(row.Formerly, h.Place) {
 			row.Former = h.Place
+		}
+		if !row.Exists { // so that an empty replacement isn't taken for the data that an operator adopts
+			if row.Mark = ""; !h.Empty && !row.PerNode {
+				row.Mark = h.Mark
+			}
 		}
 	default:
 		row.Formerly = nil

@@ -152,6 +152,7 @@
 //	    volume_dropped_before_a_start volume_of_a_former_global_task
 //	    volume_adopt_beside_a_global_service
 //	    volume_scaled_down_to_a_new_slot
+//	    volume_replaced_after_its_adoption
 //	a host that joins again is recognised by its data:
 //	    volume_returns_under_a_new_id volume_returns_with_other_replicas
 //	nothing is overwritten or deleted at once:
