@@ -62,9 +62,16 @@ bin/share: bin/orch FORCE
 bin/demo: FORCE
 	go build -ldflags '-s -w' -o $@ ./cmd/demo
 
+bin/prog: FORCE
+	CGO_ENABLED=0 go build -ldflags '-s -w' -o $@ ./agent/runtimetest/testdata/prog
+
+# The programs that tests run are built once for all packages.
+test-programs := bin/orch bin/prog
+test-env = ORCH_TEST_BIN='$(CURDIR)/bin' ORCH_TEST_PROG='$(CURDIR)/bin/prog'
+
 # In `make check test`, the fast tests run only once, with all others.
-check: lint build ## gofmt, vet, staticcheck and the fast tests: before each commit
-	$(if $(filter test,$(MAKECMDGOALS)),,ORCH_TEST_BIN=$(CURDIR)/bin go test -short -vet=off -p 4 ./...)
+check: lint $(test-programs) ## gofmt, vet, staticcheck and the fast tests: before each commit
+	$(if $(filter test,$(MAKECMDGOALS)),,$(test-env) go test -short -vet=off -p 4 ./...)
 
 # $(call cross-vet,OS,ARCH) vets the packages that orch links on another platform, with their tests. The tests of
 # cmd/orch itself need Linux, so its other files are named.
@@ -85,7 +92,7 @@ packages = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
 # $(call print-slowest,FILES) prints the ten slowest tests in files of `go test -json`.
 print-slowest = echo; echo 'The slowest tests:'; cat $(1) | go tool gotestsum tool slowest --num 10
 # $(call run-tests,ARGUMENTS) runs `go test`, and keeps the results in bin/TARGET.json. RUN=PATTERN selects tests.
-run-tests = ORCH_TEST_BIN=$(CURDIR)/bin GORACE=atexit_sleep_ms=0 \
+run-tests = $(test-env) GORACE=atexit_sleep_ms=0 \
 	go tool gotestsum --format pkgname --format-hide-empty-pkg --jsonfile bin/$@.json -- \
 	-vet=off -timeout 70m $(if $(RUN),-run '$(value RUN)') $(1); \
 	status=$$?; $(call print-slowest,bin/$@.json); exit $$status
@@ -102,45 +109,46 @@ concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testd
 	'^\s*go [a-zA-Z]|\.Go\b|sync\.(RW)?Mutex' ./agent ./cmd ./engine ./internal ./playbooks)))
 
 # Many tests wait more than they compute, so four packages run at once, the longest first.
-test: build $(if $(RACE),test-race) ## the tests for one machine; it lists those that lack root or a program
+longest := ./cmd/e2e/... ./agent/docker ./internal/restic ./playbooks/eval
+test: $(test-programs) $(if $(RACE),test-race) ## the tests for one machine; it lists those that lack root or a program
 	bin/orch test playbooks/
-	@$(call run-tests,-p 4 -skip '$(demo-tests)' $(call packages,./cmd/e2e/... ./...,$(other-packages)))
+	@$(call run-tests,-p 4 -skip '$(demo-tests)' $(call packages,$(longest) ./...,$(other-packages)))
 
 test-all: ## check, test, the demos and the targets down to test-demo; installs missing packages, so it needs root
 	@.ci/run --all
 
-test-race: build ## the tests for one machine with the race detector; needs a C compiler
+test-race: $(test-programs) ## the tests for one machine with the race detector; needs a C compiler
 	@CGO_ENABLED=1 $(call run-tests,-p 4 -race $(call packages,./...,$(raceless)))
 
-test-race-core: build ## CI's part of test-race: the fast tests of the packages where goroutines meet
+test-race-core: $(test-programs) ## CI's part of test-race: the fast tests of the packages where goroutines meet
 	@CGO_ENABLED=1 $(call run-tests,-p 4 -race -short $(call packages,$(concurrent),$(raceless)))
 
-test-hosts: build ## the tests on several hosts, one set of hosts at a time; needs root and Docker
+test-hosts: $(test-programs) ## the tests on several hosts, one set of hosts at a time; needs root and Docker
 	@$(call run-tests,-p 1 $(with-hosts))
 
-test-hosts-core: build ## CI's part of test-hosts
+test-hosts-core: $(test-programs) ## CI's part of test-hosts
 	@$(call run-tests,./cmd/e2e/hosts $(if $(RUN),,-args -core))
 
-test-browser: build ## the web UI and routes in Chromium; needs root and Docker
+test-browser: $(test-programs) ## the web UI and routes in Chromium; needs root and Docker
 	@$(call run-tests,./cmd/e2e/browser)
 
-test-install: build ## the .deb and `make install` of the last commit, on fresh hosts; needs root and Docker
+test-install: $(test-programs) ## the .deb and `make install` of the last commit, on fresh hosts; needs root and Docker
 	@$(call run-tests,./cmd/e2e/install)
 
-test-arm64: build ## the program for linux/arm64; needs qemu-user
+test-arm64: $(test-programs) ## the program for linux/arm64; needs qemu-user
 	@$(call run-tests,./cmd/e2e/arm64)
 
 test-unprivileged: ## the tests that start tasks, as a user who may only use Docker; needs root
 	.ci/unprivileged
 
-test-demo: build ## how the demo recovers from faults, with InfluxDB and Telegraf built from source
+test-demo: $(test-programs) ## how the demo recovers from faults, with InfluxDB and Telegraf built from source
 	@$(call run-tests,$(if $(RUN),,-run '$(demo-tests)') ./cmd/demo)
 
 slowest:
 	@$(call print-slowest,bin/test*.json)
 
-search: ## all properties with fresh seeds, for MINUTES=30; prints the command that repeats each failure
-	go run ./cmd/search -minutes $(or $(MINUTES),30)
+search: $(test-programs) ## all properties with fresh seeds, for MINUTES=30; prints the command that repeats each failure
+	$(test-env) go run ./cmd/search -minutes '$(or $(MINUTES),30)'
 
 test-docker29: build ## what needs Docker, with Docker 29, which is built from its sources once; needs root and libseccomp-dev
 	.ci/docker29
@@ -174,7 +182,7 @@ fmt: build ## gofmt, and orch fmt for the playbooks
 docs: ## docs/reference, from the texts of `orch help` and `orch doc`
 	go test -vet=off -count=1 ./cmd/orch -run '^TestReference$$' -rewrite
 
-screenshots: build ## the pictures of the web UI in docs/, and those of all views in bin/screenshots; needs what test-hosts needs
+screenshots: build ## the pictures of the web UI in docs/, and those of all views in bin/screenshots; needs what test-browser needs
 	rm -rf bin/screenshots && mkdir bin/screenshots
 	SCREENSHOTS=$(CURDIR)/bin/screenshots ORCH_TEST_BIN=$(CURDIR)/bin \
 		go test -vet=off -count=1 -timeout 20m ./cmd/e2e/browser -run '^TestUIOnHosts$$'

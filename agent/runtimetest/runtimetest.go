@@ -48,12 +48,9 @@ func Need(t testing.TB, ok bool, what string) {
 }
 
 // Build builds the suite's static test program in a temporary folder and returns its
-// path. If $ORCH_TEST_PROG is set, it returns that program instead; see .ci/unprivileged.
+// path. If $ORCH_TEST_PROG is set, it copies that program instead, so the Makefile links it only once.
 func Build(t testing.TB) string {
 	t.Helper()
-	if prog := os.Getenv("ORCH_TEST_PROG"); prog != "" {
-		return prog
-	}
 	dir := t.TempDir()
 	for d := dir; len(d) > len(os.TempDir()); d = filepath.Dir(d) {
 		if err := os.Chmod(d, 0o755); err != nil { // other users must reach it
@@ -63,6 +60,9 @@ func Build(t testing.TB) string {
 	prog := filepath.Join(dir, "prog")
 	const source = "orch/agent/runtimetest/testdata/prog"
 	cmd := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", prog, source)
+	if built := os.Getenv("ORCH_TEST_PROG"); built != "" {
+		cmd = exec.Command("install", "-m", "755", built, prog)
+	}
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("cannot build the test program: %v\n%s", err, out)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"orch/cmd/e2e"
+	"orch/internal/testseed"
 )
 
 // What outlives a command doesn't keep the files that its caller had open, such as a lock.
@@ -64,10 +65,8 @@ func releases(c *e2e.Local) int {
 // without need, none runs twice, and the stack converges in the end.
 func TestEngineKilled(t *testing.T) {
 	c := e2e.NewLocal(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
-	word := fmt.Sprint(980000000 + r.IntN(1000000))
+	r := testseed.Rand(t)
+	word := fmt.Sprint(980000000 + rand.IntN(1000000)) // not from the seed: two runs would count each other's tasks
 	path := c.Write("crash.star", `
 word = param("word", default = "w0")
 stack("crash", services = [
