@@ -27,6 +27,10 @@ func (w *world) movesBehindNAT() {
 	e2e.Must(t, os.MkdirAll(from.Path("/var/srv/far/inner"), 0o755))
 	path := filepath.Join(w.Dir, "far.star")
 	e2e.Must(t, os.WriteFile(path, []byte(fmt.Sprintf(keeperText, e2e.Image)), 0o644))
+	w.Eventually("the node has noticed the volume", func() bool {
+		out, _ := w.Command(lead, "plan", path).CombinedOutput() // it also fails if there are changes
+		return !strings.Contains(string(out), "no node has it")
+	})
 	w.Orch(lead, "run", path)
 	w.Orch(lead, "node", "activate", to.Name)
 	file := func(dir, add, want string) {
