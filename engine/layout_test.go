@@ -45,7 +45,7 @@ var may = map[string][]string{
 	"engine/backup/target": {
 		"engine/api", "engine/api/repository", "engine/security/seal", "engine/spec", "engine/state", "internal/restic",
 	},
-	"agent/backup/probe": {"engine/api", "engine/api/repository", "internal/restic"},
+	"agent/backup/probe": {"agent/locks", "engine/api", "engine/api/repository", "internal/restic"},
 
 	"engine/api":            {},
 	"engine/api/apiconnect": {"engine/api"},

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"orch/agent/locks"
 	"orch/engine/api"
 	"orch/engine/api/repository"
 	"orch/internal/restic"
@@ -20,6 +21,10 @@ const (
 	stepTimeout  = 3 * time.Minute
 )
 
+// busy has the URLs of the repositories that this process is working on. A step continues after its command was
+// interrupted, so the next command's step must wait: two that create a repository at once damage it.
+var busy locks.Set
+
 // Answer carries out one step, and returns the snapshots that it has written or listed. To read and delete, the content
 // of the query is the id that the write has returned. A read without one lists the repository.
 func Answer(ctx context.Context, q *api.TargetQuery) ([]*api.BackupWork, error) {
@@ -27,6 +32,20 @@ func Answer(ctx context.Context, q *api.TargetQuery) ([]*api.BackupWork, error) 
 	defer cancel()
 	r := repository.Open(q.Repository, "")
 	r.StallTimeout = stallTimeout
+	unlock, err := busy.Lock(ctx, r.URL)
+	if err != nil {
+		return nil, fmt.Errorf("an earlier test of the target is still running; try again: %w", err)
+	}
+	defer unlock()
+	work, err := step(ctx, r, q)
+	if errors.Is(err, restic.ErrDamaged) && q.Content != "" { // only a listing is of a repository with backups
+		return nil, fmt.Errorf("the repository for tests is damaged: delete %s, which holds no backups, "+
+			"and run this command again", r.URL)
+	}
+	return work, err
+}
+
+func step(ctx context.Context, r restic.Repository, q *api.TargetQuery) ([]*api.BackupWork, error) {
 	switch {
 	case q.Step == api.TargetWrite:
 		return write(ctx, r, q.Content)

@@ -3,11 +3,14 @@ package probe
 import (
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"orch/engine/api"
 	"orch/engine/api/repository"
@@ -43,4 +46,35 @@ func TestReadingTouchesNoLock(t *testing.T) {
 
 	_, err = do(api.TargetRead, "0123abcd")
 	require.ErrorIs(t, err, restic.ErrNoSnapshot)
+}
+
+func writeTo(t *testing.T, folder string) error {
+	_, err := Answer(t.Context(), &api.TargetQuery{
+		Step: api.TargetWrite, Content: "text", Repository: &api.BackupRepository{Url: folder, Password: "orch"},
+	})
+	return err
+}
+
+// An operator interrupts the first test of a target and repeats it, while the node is still creating the repository.
+func TestOverlappingWritesCreateOneRepository(t *testing.T) {
+	restictest.Need(t)
+	folder := filepath.Join(t.TempDir(), restic.ProbePath)
+	var writes errgroup.Group
+	for range 2 {
+		writes.Go(func() error { return writeTo(t, folder) })
+	}
+	require.NoError(t, writes.Wait())
+	keys, err := os.ReadDir(filepath.Join(folder, "keys"))
+	require.NoError(t, err)
+	require.Len(t, keys, 1)
+}
+
+func TestAdviceForADamagedRepositoryNamesItsFolder(t *testing.T) {
+	restictest.Need(t)
+	folder := filepath.Join(t.TempDir(), restic.ProbePath)
+	require.NoError(t, os.Mkdir(folder, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(folder, "config"), nil, 0o600))
+	require.ErrorContains(t, writeTo(t, folder), "delete "+folder+", which holds no backups")
+	require.NoError(t, os.RemoveAll(folder))
+	require.NoError(t, writeTo(t, folder))
 }
