@@ -28,7 +28,10 @@ func TestFactsDontWaitForRestic(t *testing.T) {
 	logger := slog.New(slog.DiscardHandler)
 	// RemoteDocker keeps the data plane away from this host's networks.
 	a := &Agent{plane: dataplane.New(dataplane.Config{Dir: t.TempDir(), RemoteDocker: true, Logger: logger})}
-	a.docker, err = docker.New(docker.Config{Cluster: "c1", Logger: logger})
+	secrets, err := os.MkdirTemp("/dev/shm", "orch-test-") // the default one may be left from another user's run
+	require.NoError(t, err)
+	defer os.RemoveAll(secrets)
+	a.docker, err = docker.New(docker.Config{Cluster: "c1", SecretsDir: secrets, Logger: logger})
 	require.NoError(t, err)
 	a.worker = worker.New(worker.Config{Cluster: "c1", Runtimes: []worker.Runtime{a.docker}, Logger: logger})
 

@@ -46,6 +46,8 @@ type Options struct {
 	cover *Coverage         // records the coverage of its functions; may be nil
 
 	explain func(*evaluation) // called after an evaluation without errors; may be nil
+
+	cancelTimeout time.Duration // how long a cancelled thread is waited for; 0: endsWithin
 }
 
 // Result is the result of evaluating a playbook.

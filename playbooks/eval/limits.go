@@ -49,7 +49,7 @@ func bounded[T any](
 		return out.result, out.err
 	case why = <-cancelled:
 	}
-	late := time.NewTimer(endsWithin)
+	late := time.NewTimer(cmp.Or(o.cancelTimeout, endsWithin))
 	defer late.Stop()
 	select {
 	case out := <-done:

@@ -66,7 +66,8 @@ def grow():
         s = s + s
 grow()
 `)}
-	_, err := Eval(t.Context(), Options{Bundle: newBundle("web.star", files), MaxMemory: 8 << 20})
+	o := Options{Bundle: newBundle("web.star", files), MaxMemory: 8 << 20, MaxTime: time.Hour, cancelTimeout: time.Hour}
+	_, err := Eval(t.Context(), o)
 	inLoop := regexp.MustCompile(`^web\.star:[45]:`) // the limit is seen between two operations
 	if err == nil || !inLoop.MatchString(err.Error()) || !strings.Contains(err.Error(), " 8 MiB") {
 		t.Errorf("got %v", err)
