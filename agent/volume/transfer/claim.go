@@ -66,7 +66,7 @@ func (n *Node) claim(ctx context.Context, v *api.Volume) (dir, mark string, err 
 		return "", "", err
 	}
 	defer unlock()
-	dir, created, err := n.cfg.Keeper.Create(ctx, v)
+	dir, created, err := n.create(ctx, v)
 	if err != nil {
 		if claimed { // it has worked before, so Docker may be restarting
 			err = transient{err}
@@ -97,6 +97,22 @@ func (n *Node) claim(ctx context.Context, v *api.Volume) (dir, mark string, err 
 		err = atomicfile.WriteFile(filepath.Join(n.folderOf(v), claimFile), b, 0o600)
 	}
 	return dir, mark, err
+}
+
+// createGrace is how long the creation of a volume may continue after its step was cancelled.
+const createGrace = 10 * time.Second
+
+// create creates the volume that a row's operation fills. Docker would create it even if the request was cancelled,
+// and nothing removes an external volume without a claim. So a cancelled step still waits for the response.
+func (n *Node) create(ctx context.Context, v *api.Volume) (dir string, created bool, err error) {
+	creating, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() {
+		wake.Sleep(creating, createGrace)
+		cancel()
+	})
+	defer stop()
+	return n.cfg.Keeper.Create(creating, v)
 }
 
 // checkUnused returns why a row's operation must not fill a folder, or nil.

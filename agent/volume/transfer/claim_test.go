@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -69,6 +70,19 @@ func TestSingleFileIsRefused(t *testing.T) {
 	m.target.fails("is a single file")
 	if exists(m.path) {
 		t.Error("a folder was created in its place")
+	}
+}
+
+// Another volume fails the move while this one is being created.
+func TestVolumeOfACancelledStepIsRemoved(t *testing.T) {
+	_, target := newHosts(t, runHere)
+	row := moving(api.VolumeExternal, "theirs", api.VolumeCheck, 1)
+	target.order()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, _, err := target.node.claim(ctx, row)
+	if target.node.release(t.Context(), ""); exists(target.path(row, 0)) {
+		t.Errorf("the volume is left; its claim: %v", err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,10 +136,11 @@ func (h *host) Folder(_ context.Context, v *api.Volume, generation uint64) (stri
 	return h.path(v, generation), nil
 }
 
-func (h *host) Create(_ context.Context, v *api.Volume) (string, bool, error) {
+// Create also does its work if it is cancelled, as Docker does with a request that it has received.
+func (h *host) Create(ctx context.Context, v *api.Volume) (string, bool, error) {
 	dir := h.path(v, v.Operation.Generation)
 	created := !exists(dir)
-	return dir, created, os.MkdirAll(dir, 0o755)
+	return dir, created, cmp.Or(os.MkdirAll(dir, 0o755), ctx.Err())
 }
 
 func (h *host) RemoveExternal(_ context.Context, v *api.Volume) error { return os.Remove(h.path(v, 0)) }
