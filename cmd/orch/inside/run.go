@@ -150,8 +150,19 @@ func passSignals(l *tunnels.Link, terminal bool) (interrupted <-chan struct{}, s
 		}
 	}()
 	return gaveUp, func() {
+		exitOnInterrupt()
 		signal.Stop(signals)
 		cancel()
 		<-done
 	}
+}
+
+// exitOnInterrupt gives a signal that arrives while orch is exiting the same exit code as an earlier one.
+func exitOnInterrupt() {
+	late := make(chan os.Signal, 1)
+	signal.Notify(late, os.Interrupt, syscall.SIGTERM)
+	go func() { // ends with this process
+		<-late
+		os.Exit(130)
+	}()
 }
