@@ -70,6 +70,7 @@ func TestARestoreOnlyEmptiesTheFolderThatItHasClaimed(t *testing.T) {
 	h.fails(o, "is not empty")
 	require.FileExists(t, foreign)
 
+	h.restart() // until it has orders, it doesn't remove the files of a run that isn't ordered
 	o = h.reading(api.RunRestore, b, "")
 	folder := h.expect(o, 2)
 	_, _, err := h.node.claimIncoming(t.Context(), o.Run) // as an attempt of an agent that is then killed
