@@ -92,9 +92,10 @@ packages = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
 # $(call print-slowest,FILES) prints the ten slowest tests in files of `go test -json`.
 print-slowest = echo; echo 'The slowest tests:'; cat $(1) | go tool gotestsum tool slowest --num 10
 # $(call run-tests,ARGUMENTS) runs `go test`, and keeps the results in bin/TARGET.json. RUN=PATTERN selects tests.
+# A pattern that is copied from the source of a Markdown table has \| for |, and would select none.
 run-tests = $(test-env) GORACE=atexit_sleep_ms=0 \
 	go tool gotestsum --format pkgname --format-hide-empty-pkg --jsonfile bin/$@.json -- \
-	-vet=off -timeout 70m $(if $(RUN),-run '$(value RUN)') $(1); \
+	-vet=off -timeout 70m $(if $(RUN),-run '$(subst \|,|,$(value RUN))') $(1); \
 	status=$$?; $(call print-slowest,bin/$@.json); exit $$status
 
 with-hosts := ./cmd/e2e/hosts ./cmd/internal/testhosts
