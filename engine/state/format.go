@@ -17,6 +17,8 @@ const (
 	// FormatSet11 has the same layout, with the tables and fields of command set 11 (`since = 11` in engine/api).
 	// Older binaries would call the tables corrupt and ignore the fields.
 	FormatSet11 Format = 11
+	// FormatSet12 adds the fields of command set 12 (`since = 12` in engine/api).
+	FormatSet12 Format = 12
 
 	// FormatNewest is the newest format that this binary reads and writes.
 	FormatNewest Format = CommandSet
