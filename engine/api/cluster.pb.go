@@ -76,6 +76,7 @@ type InfoResponse struct {
 	Role         string                 `protobuf:"bytes,11,opt,name=role,proto3" json:"role,omitempty"`                  // of the caller: admin | deploy | view
 	// How long changes have been waiting at the leader without any commit; unset if none waits.
 	CommitStall   *durationpb.Duration `protobuf:"bytes,12,opt,name=commit_stall,json=commitStall,proto3" json:"commit_stall,omitempty"`
+	ClockDoubt    string               `protobuf:"bytes,13,opt,name=clock_doubt,json=clockDoubt,proto3" json:"clock_doubt,omitempty"` // why this engine doubts its clock, so that nothing expires; empty: it doesn't
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -192,6 +193,13 @@ func (x *InfoResponse) GetCommitStall() *durationpb.Duration {
 		return x.CommitStall
 	}
 	return nil
+}
+
+func (x *InfoResponse) GetClockDoubt() string {
+	if x != nil {
+		return x.ClockDoubt
+	}
+	return ""
 }
 
 // EngineStatus is the status of an engine: a raft voter or one that will become one.
@@ -10677,7 +10685,7 @@ var File_engine_api_cluster_proto protoreflect.FileDescriptor
 const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
-	"\vInfoRequest\"\x8f\x03\n" +
+	"\vInfoRequest\"\xb0\x03\n" +
 	"\fInfoResponse\x12*\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterR\acluster\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x18\n" +
@@ -10691,7 +10699,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06reason\x18\n" +
 	" \x01(\tR\x06reason\x12\x12\n" +
 	"\x04role\x18\v \x01(\tR\x04role\x12B\n" +
-	"\fcommit_stall\x18\f \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\vcommitStall\"\x81\x02\n" +
+	"\fcommit_stall\x18\f \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\vcommitStall\x12\x1f\n" +
+	"\vclock_doubt\x18\r \x01(\tR\n" +
+	"clockDoubt\"\x81\x02\n" +
 	"\fEngineStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +

@@ -21,4 +21,6 @@ const (
 	ReasonAgain = "again"
 	// ReasonWorker: this host has no engine.
 	ReasonWorker = "worker"
+	// ReasonNoQuorum: the engine has had no leader since it started, so it doesn't know the cluster's state.
+	ReasonNoQuorum = "no-quorum"
 )

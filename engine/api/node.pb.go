@@ -815,6 +815,7 @@ type HostStatus struct {
 	Reason           string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"` // why it isn't running yet
 	Engines          []*Peer                `protobuf:"bytes,11,rep,name=engines,proto3" json:"engines,omitempty"`
 	CertificateUntil *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=certificate_until,json=certificateUntil,proto3" json:"certificate_until,omitempty"`
+	NoQuorum         bool                   `protobuf:"varint,13,opt,name=no_quorum,json=noQuorum,proto3" json:"no_quorum,omitempty"` // it is still starting, because its engine has waited for a leader longer than an election takes
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -931,6 +932,13 @@ func (x *HostStatus) GetCertificateUntil() *timestamppb.Timestamp {
 		return x.CertificateUntil
 	}
 	return nil
+}
+
+func (x *HostStatus) GetNoQuorum() bool {
+	if x != nil {
+		return x.NoQuorum
+	}
+	return false
 }
 
 type UnlockRequest struct {
@@ -1333,7 +1341,7 @@ const file_engine_api_node_proto_rawDesc = "" +
 	"\fLeaveRequest\x12'\n" +
 	"\x0fabandon_volumes\x18\x01 \x01(\bR\x0eabandonVolumes\"\x0f\n" +
 	"\rLeaveResponse\"\x13\n" +
-	"\x11HostStatusRequest\"\xf5\x02\n" +
+	"\x11HostStatusRequest\"\x92\x03\n" +
 	"\n" +
 	"HostStatus\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x12\n" +
@@ -1349,7 +1357,8 @@ const file_engine_api_node_proto_rawDesc = "" +
 	"\x06reason\x18\n" +
 	" \x01(\tR\x06reason\x12'\n" +
 	"\aengines\x18\v \x03(\v2\r.orch.v1.PeerR\aengines\x12G\n" +
-	"\x11certificate_until\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x10certificateUntil\"!\n" +
+	"\x11certificate_until\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x10certificateUntil\x12\x1b\n" +
+	"\tno_quorum\x18\r \x01(\bR\bnoQuorum\"!\n" +
 	"\rUnlockRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\"\x10\n" +
 	"\x0eUnlockResponse\"T\n" +
