@@ -37,6 +37,7 @@ type BackupTarget struct {
 	CreatedBy     string                 `protobuf:"bytes,6,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
 	CreatedAt     *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // set by Apply
 	UpdatedAt     *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"` // set by Apply
+	ReadOnly      bool                   `protobuf:"varint,9,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`   // set by Apply: the cluster is a rehearsal
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -125,6 +126,13 @@ func (x *BackupTarget) GetUpdatedAt() *timestamppb.Timestamp {
 		return x.UpdatedAt
 	}
 	return nil
+}
+
+func (x *BackupTarget) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
 }
 
 // BackupSecrets is what only engines know of a target.
@@ -255,6 +263,7 @@ type BackupRepository struct {
 	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
 	Password      string                 `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
 	Access        *BackupAccess          `protobuf:"bytes,3,opt,name=access,proto3" json:"access,omitempty"`
+	ReadOnly      bool                   `protobuf:"varint,4,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"` // nothing may be written to it, not even a lock
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -308,6 +317,13 @@ func (x *BackupRepository) GetAccess() *BackupAccess {
 		return x.Access
 	}
 	return nil
+}
+
+func (x *BackupRepository) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
 }
 
 // Backup is a snapshot in a repository. It gets its row only after restic has exited with 0.
@@ -928,7 +944,10 @@ type BackupWork struct {
 	// verify: the error shows that the backup is bad, not that the target or the node is out of order.
 	Refuted bool `protobuf:"varint,17,opt,name=refuted,proto3" json:"refuted,omitempty"`
 	// backup: if the repository has lost the previous backup, the ids of all snapshots that it has now.
-	Remaining     []string `protobuf:"bytes,18,rep,name=remaining,proto3" json:"remaining,omitempty"`
+	Remaining []string `protobuf:"bytes,18,rep,name=remaining,proto3" json:"remaining,omitempty"`
+	// backup of the cluster's state: describes the newest state that another cluster has recently written to the target.
+	OtherWriter   string   `protobuf:"bytes,19,opt,name=other_writer,json=otherWriter,proto3" json:"other_writer,omitempty"`
+	Tags          []string `protobuf:"bytes,20,rep,name=tags,proto3" json:"tags,omitempty"` // in the list that answers a TargetQuery: those of the snapshot
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1085,6 +1104,20 @@ func (x *BackupWork) GetRefuted() bool {
 func (x *BackupWork) GetRemaining() []string {
 	if x != nil {
 		return x.Remaining
+	}
+	return nil
+}
+
+func (x *BackupWork) GetOtherWriter() string {
+	if x != nil {
+		return x.OtherWriter
+	}
+	return ""
+}
+
+func (x *BackupWork) GetTags() []string {
+	if x != nil {
+		return x.Tags
 	}
 	return nil
 }
@@ -1514,6 +1547,7 @@ type PutBackupTargetRequest struct {
 	Secrets       *BackupSecrets         `protobuf:"bytes,3,opt,name=secrets,proto3" json:"secrets,omitempty"`                               // with `replace`, an empty recovery key is unchanged
 	ClusterEvery  *durationpb.Duration   `protobuf:"bytes,4,opt,name=cluster_every,json=clusterEvery,proto3" json:"cluster_every,omitempty"` // unset: 1 h
 	Replace       bool                   `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
+	KeyCluster    string                 `protobuf:"bytes,6,opt,name=key_cluster,json=keyCluster,proto3" json:"key_cluster,omitempty"` // id of the cluster whose key file the recovery key was taken from, if any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1581,6 +1615,13 @@ func (x *PutBackupTargetRequest) GetReplace() bool {
 		return x.Replace
 	}
 	return false
+}
+
+func (x *PutBackupTargetRequest) GetKeyCluster() string {
+	if x != nil {
+		return x.KeyCluster
+	}
+	return ""
 }
 
 type PutBackupTargetResponse struct {
@@ -2451,7 +2492,7 @@ var File_engine_api_backup_proto protoreflect.FileDescriptor
 
 const file_engine_api_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x17engine/api/backup.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\"\xf0\x02\n" +
+	"\x17engine/api/backup.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\"\x93\x03\n" +
 	"\fBackupTarget\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x16\n" +
 	"\x03url\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x03url\x12\x1c\n" +
@@ -2464,7 +2505,8 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\n" +
 	"created_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\tcreatedAt\x12?\n" +
 	"\n" +
-	"updated_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\tupdatedAt\"m\n" +
+	"updated_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\tupdatedAt\x12!\n" +
+	"\tread_only\x18\t \x01(\bB\x04\x88\xb5\x18\fR\breadOnly\"m\n" +
 	"\rBackupSecrets\x12'\n" +
 	"\frecovery_key\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\vrecoveryKey\x123\n" +
 	"\x06access\x18\x02 \x01(\v2\x15.orch.v1.BackupAccessB\x04\x88\xb5\x18\vR\x06access\"\xd6\x01\n" +
@@ -2475,11 +2517,12 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\thost_keys\x18\x04 \x01(\tB\x04\x88\xb5\x18\vR\bhostKeys\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa4\x01\n" +
 	"\x10BackupRepository\x12\x16\n" +
 	"\x03url\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x03url\x12 \n" +
 	"\bpassword\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\bpassword\x123\n" +
-	"\x06access\x18\x03 \x01(\v2\x15.orch.v1.BackupAccessB\x04\x88\xb5\x18\vR\x06access\"\x9b\x06\n" +
+	"\x06access\x18\x03 \x01(\v2\x15.orch.v1.BackupAccessB\x04\x88\xb5\x18\vR\x06access\x12!\n" +
+	"\tread_only\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\breadOnly\"\x9b\x06\n" +
 	"\x06Backup\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1a\n" +
@@ -2548,7 +2591,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x06reason\x18\x16 \x01(\tB\x04\x88\xb5\x18\vR\x06reason\x12:\n" +
 	"\rreason_phrase\x18\x17 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12;\n" +
 	"\bended_at\x18\x18 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\aendedAt\x12 \n" +
-	"\bfailures\x18\x19 \x01(\rB\x04\x88\xb5\x18\vR\bfailures\"\xf8\x04\n" +
+	"\bfailures\x18\x19 \x01(\rB\x04\x88\xb5\x18\vR\bfailures\"\xbb\x05\n" +
 	"\n" +
 	"BackupWork\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x16\n" +
@@ -2569,7 +2612,9 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x05doing\x18\x0f \x01(\tB\x04\x88\xb5\x18\vR\x05doing\x12\x18\n" +
 	"\x04done\x18\x10 \x01(\x04B\x04\x88\xb5\x18\vR\x04done\x12\x1e\n" +
 	"\arefuted\x18\x11 \x01(\bB\x04\x88\xb5\x18\vR\arefuted\x12\"\n" +
-	"\tremaining\x18\x12 \x03(\tB\x04\x88\xb5\x18\vR\tremaining\"\x8f\x02\n" +
+	"\tremaining\x18\x12 \x03(\tB\x04\x88\xb5\x18\vR\tremaining\x12'\n" +
+	"\fother_writer\x18\x13 \x01(\tB\x04\x88\xb5\x18\fR\votherWriter\x12\x18\n" +
+	"\x04tags\x18\x14 \x03(\tB\x04\x88\xb5\x18\fR\x04tags\"\x8f\x02\n" +
 	"\rChangeBackups\x12'\n" +
 	"\x03put\x18\x01 \x03(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vR\x03put\x12-\n" +
 	"\x06delete\x18\x02 \x03(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vR\x06delete\x123\n" +
@@ -2603,13 +2648,15 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x05count\x18\v \x01(\rR\x05count\x123\n" +
 	"\anext_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x06nextAt\x123\n" +
 	"\alate_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\x06lateAt\x12&\n" +
-	"\x04runs\x18\x0e \x03(\v2\x12.orch.v1.BackupRunR\x04runs\"\xca\x01\n" +
+	"\x04runs\x18\x0e \x03(\v2\x12.orch.v1.BackupRunR\x04runs\"\xeb\x01\n" +
 	"\x16PutBackupTargetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x120\n" +
 	"\asecrets\x18\x03 \x01(\v2\x16.orch.v1.BackupSecretsR\asecrets\x12>\n" +
 	"\rcluster_every\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\fclusterEvery\x12\x18\n" +
-	"\areplace\x18\x05 \x01(\bR\areplace\"|\n" +
+	"\areplace\x18\x05 \x01(\bR\areplace\x12\x1f\n" +
+	"\vkey_cluster\x18\x06 \x01(\tR\n" +
+	"keyCluster\"|\n" +
 	"\x17PutBackupTargetResponse\x12-\n" +
 	"\x06target\x18\x01 \x01(\v2\x15.orch.v1.BackupTargetR\x06target\x12\x16\n" +
 	"\x06tested\x18\x02 \x03(\tR\x06tested\x12\x1a\n" +

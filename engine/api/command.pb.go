@@ -1157,6 +1157,7 @@ type SetCluster struct {
 	UnlockKey      []byte                 `protobuf:"bytes,3,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
 	ClearUnlockKey bool                   `protobuf:"varint,4,opt,name=clear_unlock_key,json=clearUnlockKey,proto3" json:"clear_unlock_key,omitempty"`
 	Version        uint32                 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"` // newest command set that every voter supports
+	Lineage        *Lineage               `protobuf:"bytes,6,opt,name=lineage,proto3" json:"lineage,omitempty"`  // only a restore sets it
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1224,6 +1225,13 @@ func (x *SetCluster) GetVersion() uint32 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *SetCluster) GetLineage() *Lineage {
+	if x != nil {
+		return x.Lineage
+	}
+	return nil
 }
 
 // RemoveTokens revokes the tokens of a role, one token by id, or all that have
@@ -3563,7 +3571,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\vMarkWebhook\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"\xb5\x01\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\xe7\x01\n" +
 	"\n" +
 	"SetCluster\x12\x1e\n" +
 	"\n" +
@@ -3573,7 +3581,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\n" +
 	"unlock_key\x18\x03 \x01(\fR\tunlockKey\x12(\n" +
 	"\x10clear_unlock_key\x18\x04 \x01(\bR\x0eclearUnlockKey\x12\x18\n" +
-	"\aversion\x18\x05 \x01(\rR\aversion\"L\n" +
+	"\aversion\x18\x05 \x01(\rR\aversion\x120\n" +
+	"\alineage\x18\x06 \x01(\v2\x10.orch.v1.LineageB\x04\x88\xb5\x18\fR\alineage\"L\n" +
 	"\fRemoveTokens\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -3842,32 +3851,33 @@ var file_engine_api_command_proto_goTypes = []any{
 	(*Alert)(nil),                 // 58: orch.v1.Alert
 	(*ScaleChange)(nil),           // 59: orch.v1.ScaleChange
 	(*Trust)(nil),                 // 60: orch.v1.Trust
-	(*Certificate)(nil),           // 61: orch.v1.Certificate
-	(*Issuer)(nil),                // 62: orch.v1.Issuer
-	(*ReportStatus)(nil),          // 63: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 64: orch.v1.NodeFacts
-	(*Phrase)(nil),                // 65: orch.v1.Phrase
-	(*Release)(nil),               // 66: orch.v1.Release
-	(*Bundle)(nil),                // 67: orch.v1.Bundle
-	(*Slot)(nil),                  // 68: orch.v1.Slot
-	(*Task)(nil),                  // 69: orch.v1.Task
-	(*CiToken)(nil),               // 70: orch.v1.CiToken
-	(*Maintenance)(nil),           // 71: orch.v1.Maintenance
-	(TaskDesired)(0),              // 72: orch.v1.TaskDesired
-	(*Wait)(nil),                  // 73: orch.v1.Wait
-	(*Revision)(nil),              // 74: orch.v1.Revision
-	(*JobRun)(nil),                // 75: orch.v1.JobRun
-	(*Op)(nil),                    // 76: orch.v1.Op
-	(*ReleaseStep)(nil),           // 77: orch.v1.ReleaseStep
-	(*Stack)(nil),                 // 78: orch.v1.Stack
-	(*Service)(nil),               // 79: orch.v1.Service
-	(*Version)(nil),               // 80: orch.v1.Version
-	(*Rollout)(nil),               // 81: orch.v1.Rollout
-	(*Network)(nil),               // 82: orch.v1.Network
-	(*Volume)(nil),                // 83: orch.v1.Volume
-	(*Allowance)(nil),             // 84: orch.v1.Allowance
-	(*Backup)(nil),                // 85: orch.v1.Backup
-	(*BackupRun)(nil),             // 86: orch.v1.BackupRun
+	(*Lineage)(nil),               // 61: orch.v1.Lineage
+	(*Certificate)(nil),           // 62: orch.v1.Certificate
+	(*Issuer)(nil),                // 63: orch.v1.Issuer
+	(*ReportStatus)(nil),          // 64: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 65: orch.v1.NodeFacts
+	(*Phrase)(nil),                // 66: orch.v1.Phrase
+	(*Release)(nil),               // 67: orch.v1.Release
+	(*Bundle)(nil),                // 68: orch.v1.Bundle
+	(*Slot)(nil),                  // 69: orch.v1.Slot
+	(*Task)(nil),                  // 70: orch.v1.Task
+	(*CiToken)(nil),               // 71: orch.v1.CiToken
+	(*Maintenance)(nil),           // 72: orch.v1.Maintenance
+	(TaskDesired)(0),              // 73: orch.v1.TaskDesired
+	(*Wait)(nil),                  // 74: orch.v1.Wait
+	(*Revision)(nil),              // 75: orch.v1.Revision
+	(*JobRun)(nil),                // 76: orch.v1.JobRun
+	(*Op)(nil),                    // 77: orch.v1.Op
+	(*ReleaseStep)(nil),           // 78: orch.v1.ReleaseStep
+	(*Stack)(nil),                 // 79: orch.v1.Stack
+	(*Service)(nil),               // 80: orch.v1.Service
+	(*Version)(nil),               // 81: orch.v1.Version
+	(*Rollout)(nil),               // 82: orch.v1.Rollout
+	(*Network)(nil),               // 83: orch.v1.Network
+	(*Volume)(nil),                // 84: orch.v1.Volume
+	(*Allowance)(nil),             // 85: orch.v1.Allowance
+	(*Backup)(nil),                // 86: orch.v1.Backup
+	(*BackupRun)(nil),             // 87: orch.v1.BackupRun
 }
 var file_engine_api_command_proto_depIdxs = []int32{
 	36,  // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
@@ -3923,80 +3933,81 @@ var file_engine_api_command_proto_depIdxs = []int32{
 	58,  // 50: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
 	59,  // 51: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
 	60,  // 52: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
-	61,  // 53: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
-	62,  // 54: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
-	63,  // 55: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
-	33,  // 56: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
-	64,  // 57: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
-	65,  // 58: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
-	66,  // 59: orch.v1.PutRelease.release:type_name -> orch.v1.Release
-	67,  // 60: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
-	34,  // 61: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
-	40,  // 62: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
-	47,  // 63: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
-	68,  // 64: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
-	69,  // 65: orch.v1.Changes.create:type_name -> orch.v1.Task
-	23,  // 66: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
-	25,  // 67: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
-	24,  // 68: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
-	26,  // 69: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
-	47,  // 70: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
-	56,  // 71: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
-	42,  // 72: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
-	70,  // 73: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
-	53,  // 74: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
-	71,  // 75: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
-	72,  // 76: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
-	73,  // 77: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
-	74,  // 78: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
-	65,  // 79: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
-	65,  // 80: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
-	65,  // 81: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
-	35,  // 82: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
-	75,  // 83: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
-	76,  // 84: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
-	76,  // 85: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
-	68,  // 86: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
-	76,  // 87: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
-	24,  // 88: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
-	65,  // 89: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
-	77,  // 90: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
-	65,  // 91: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
-	38,  // 92: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
-	39,  // 93: orch.v1.Record.node:type_name -> orch.v1.Node
-	78,  // 94: orch.v1.Record.stack:type_name -> orch.v1.Stack
-	66,  // 95: orch.v1.Record.release:type_name -> orch.v1.Release
-	79,  // 96: orch.v1.Record.service:type_name -> orch.v1.Service
-	80,  // 97: orch.v1.Record.version:type_name -> orch.v1.Version
-	68,  // 98: orch.v1.Record.slot:type_name -> orch.v1.Slot
-	69,  // 99: orch.v1.Record.task:type_name -> orch.v1.Task
-	81,  // 100: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
-	40,  // 101: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
-	67,  // 102: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
-	41,  // 103: orch.v1.Record.token:type_name -> orch.v1.JoinToken
-	42,  // 104: orch.v1.Record.operator:type_name -> orch.v1.Operator
-	82,  // 105: orch.v1.Record.network:type_name -> orch.v1.Network
-	43,  // 106: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
-	62,  // 107: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
-	61,  // 108: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
-	44,  // 109: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
-	45,  // 110: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
-	37,  // 111: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
-	57,  // 112: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
-	83,  // 113: orch.v1.Record.volume:type_name -> orch.v1.Volume
-	48,  // 114: orch.v1.Record.image:type_name -> orch.v1.Image
-	50,  // 115: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
-	84,  // 116: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
-	53,  // 117: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
-	70,  // 118: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
-	54,  // 119: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
-	85,  // 120: orch.v1.Record.backup:type_name -> orch.v1.Backup
-	86,  // 121: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
-	122, // [122:122] is the sub-list for method output_type
-	122, // [122:122] is the sub-list for method input_type
-	122, // [122:122] is the sub-list for extension type_name
-	122, // [122:122] is the sub-list for extension extendee
-	0,   // [0:122] is the sub-list for field type_name
+	61,  // 53: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
+	62,  // 54: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
+	63,  // 55: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
+	64,  // 56: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
+	33,  // 57: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
+	65,  // 58: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
+	66,  // 59: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
+	67,  // 60: orch.v1.PutRelease.release:type_name -> orch.v1.Release
+	68,  // 61: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
+	34,  // 62: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
+	40,  // 63: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
+	47,  // 64: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
+	69,  // 65: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
+	70,  // 66: orch.v1.Changes.create:type_name -> orch.v1.Task
+	23,  // 67: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
+	25,  // 68: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
+	24,  // 69: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
+	26,  // 70: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
+	47,  // 71: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
+	56,  // 72: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
+	42,  // 73: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
+	71,  // 74: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
+	53,  // 75: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
+	72,  // 76: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
+	73,  // 77: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
+	74,  // 78: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
+	75,  // 79: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
+	66,  // 80: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
+	66,  // 81: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
+	66,  // 82: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
+	35,  // 83: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
+	76,  // 84: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
+	77,  // 85: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
+	77,  // 86: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
+	69,  // 87: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
+	77,  // 88: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
+	24,  // 89: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
+	66,  // 90: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
+	78,  // 91: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
+	66,  // 92: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
+	38,  // 93: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
+	39,  // 94: orch.v1.Record.node:type_name -> orch.v1.Node
+	79,  // 95: orch.v1.Record.stack:type_name -> orch.v1.Stack
+	67,  // 96: orch.v1.Record.release:type_name -> orch.v1.Release
+	80,  // 97: orch.v1.Record.service:type_name -> orch.v1.Service
+	81,  // 98: orch.v1.Record.version:type_name -> orch.v1.Version
+	69,  // 99: orch.v1.Record.slot:type_name -> orch.v1.Slot
+	70,  // 100: orch.v1.Record.task:type_name -> orch.v1.Task
+	82,  // 101: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
+	40,  // 102: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
+	68,  // 103: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
+	41,  // 104: orch.v1.Record.token:type_name -> orch.v1.JoinToken
+	42,  // 105: orch.v1.Record.operator:type_name -> orch.v1.Operator
+	83,  // 106: orch.v1.Record.network:type_name -> orch.v1.Network
+	43,  // 107: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
+	63,  // 108: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
+	62,  // 109: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
+	44,  // 110: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
+	45,  // 111: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
+	37,  // 112: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
+	57,  // 113: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
+	84,  // 114: orch.v1.Record.volume:type_name -> orch.v1.Volume
+	48,  // 115: orch.v1.Record.image:type_name -> orch.v1.Image
+	50,  // 116: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
+	85,  // 117: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
+	53,  // 118: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
+	71,  // 119: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
+	54,  // 120: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
+	86,  // 121: orch.v1.Record.backup:type_name -> orch.v1.Backup
+	87,  // 122: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
+	123, // [123:123] is the sub-list for method output_type
+	123, // [123:123] is the sub-list for method input_type
+	123, // [123:123] is the sub-list for extension type_name
+	123, // [123:123] is the sub-list for extension extendee
+	0,   // [0:123] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_command_proto_init() }

@@ -161,6 +161,7 @@ type Cluster struct {
 	Login           *LoginSettings         `protobuf:"bytes,9,opt,name=login,proto3" json:"login,omitempty"`                                              // unset: operators can't log in
 	VolumesRecorded bool                   `protobuf:"varint,10,opt,name=volumes_recorded,json=volumesRecorded,proto3" json:"volumes_recorded,omitempty"` // all volumes have rows; until then, slots tell where they are
 	GrantsRecorded  bool                   `protobuf:"varint,11,opt,name=grants_recorded,json=grantsRecorded,proto3" json:"grants_recorded,omitempty"`    // what stacks used before operators were confined has become grants
+	Lineage         *Lineage               `protobuf:"bytes,12,opt,name=lineage,proto3" json:"lineage,omitempty"`                                         // unset: it was never restored
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -272,6 +273,83 @@ func (x *Cluster) GetGrantsRecorded() bool {
 	return false
 }
 
+func (x *Cluster) GetLineage() *Lineage {
+	if x != nil {
+		return x.Lineage
+	}
+	return nil
+}
+
+// Lineage tells apart the clusters that were restored from backups of one cluster, which all have its id and its CA.
+type Lineage struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	StartedAt *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"`
+	Ancestors map[string]uint64      `protobuf:"bytes,3,rep,name=ancestors,proto3" json:"ancestors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by their ids: the last entry of each one's log that this one has
+	// The cluster writes to no target, orders no certificate, sends no webhook and runs no scheduled job. It never ends.
+	Rehearsal     bool `protobuf:"varint,4,opt,name=rehearsal,proto3" json:"rehearsal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Lineage) Reset() {
+	*x = Lineage{}
+	mi := &file_engine_api_state_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Lineage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Lineage) ProtoMessage() {}
+
+func (x *Lineage) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_state_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Lineage.ProtoReflect.Descriptor instead.
+func (*Lineage) Descriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Lineage) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Lineage) GetStartedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartedAt
+	}
+	return nil
+}
+
+func (x *Lineage) GetAncestors() map[string]uint64 {
+	if x != nil {
+		return x.Ancestors
+	}
+	return nil
+}
+
+func (x *Lineage) GetRehearsal() bool {
+	if x != nil {
+		return x.Rehearsal
+	}
+	return false
+}
+
 // LoginSettings is how operators log in: by a provider of OpenID Connect.
 type LoginSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -288,7 +366,7 @@ type LoginSettings struct {
 
 func (x *LoginSettings) Reset() {
 	*x = LoginSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[1]
+	mi := &file_engine_api_state_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -300,7 +378,7 @@ func (x *LoginSettings) String() string {
 func (*LoginSettings) ProtoMessage() {}
 
 func (x *LoginSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[1]
+	mi := &file_engine_api_state_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -313,7 +391,7 @@ func (x *LoginSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSettings.ProtoReflect.Descriptor instead.
 func (*LoginSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{1}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *LoginSettings) GetIssuer() string {
@@ -377,7 +455,7 @@ type LoginRole struct {
 
 func (x *LoginRole) Reset() {
 	*x = LoginRole{}
-	mi := &file_engine_api_state_proto_msgTypes[2]
+	mi := &file_engine_api_state_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -389,7 +467,7 @@ func (x *LoginRole) String() string {
 func (*LoginRole) ProtoMessage() {}
 
 func (x *LoginRole) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[2]
+	mi := &file_engine_api_state_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -402,7 +480,7 @@ func (x *LoginRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRole.ProtoReflect.Descriptor instead.
 func (*LoginRole) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{2}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *LoginRole) GetGroup() string {
@@ -441,7 +519,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_engine_api_state_proto_msgTypes[3]
+	mi := &file_engine_api_state_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +531,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[3]
+	mi := &file_engine_api_state_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +544,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Trust) GetCurrent() *Root {
@@ -514,7 +592,7 @@ type Root struct {
 
 func (x *Root) Reset() {
 	*x = Root{}
-	mi := &file_engine_api_state_proto_msgTypes[4]
+	mi := &file_engine_api_state_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -526,7 +604,7 @@ func (x *Root) String() string {
 func (*Root) ProtoMessage() {}
 
 func (x *Root) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[4]
+	mi := &file_engine_api_state_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -539,7 +617,7 @@ func (x *Root) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Root.ProtoReflect.Descriptor instead.
 func (*Root) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Root) GetCertificate() []byte {
@@ -569,7 +647,7 @@ type RemovedNode struct {
 
 func (x *RemovedNode) Reset() {
 	*x = RemovedNode{}
-	mi := &file_engine_api_state_proto_msgTypes[5]
+	mi := &file_engine_api_state_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +659,7 @@ func (x *RemovedNode) String() string {
 func (*RemovedNode) ProtoMessage() {}
 
 func (x *RemovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[5]
+	mi := &file_engine_api_state_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +672,7 @@ func (x *RemovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedNode.ProtoReflect.Descriptor instead.
 func (*RemovedNode) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RemovedNode) GetId() string {
@@ -640,7 +718,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_engine_api_state_proto_msgTypes[6]
+	mi := &file_engine_api_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +730,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[6]
+	mi := &file_engine_api_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +743,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *JoinToken) GetId() string {
@@ -732,7 +810,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_engine_api_state_proto_msgTypes[7]
+	mi := &file_engine_api_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -744,7 +822,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[7]
+	mi := &file_engine_api_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -757,7 +835,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Operator) GetName() string {
@@ -861,7 +939,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_engine_api_state_proto_msgTypes[8]
+	mi := &file_engine_api_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +951,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[8]
+	mi := &file_engine_api_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +964,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Node) GetId() string {
@@ -1029,7 +1107,7 @@ type NodeFacts struct {
 
 func (x *NodeFacts) Reset() {
 	*x = NodeFacts{}
-	mi := &file_engine_api_state_proto_msgTypes[9]
+	mi := &file_engine_api_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +1119,7 @@ func (x *NodeFacts) String() string {
 func (*NodeFacts) ProtoMessage() {}
 
 func (x *NodeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[9]
+	mi := &file_engine_api_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +1132,7 @@ func (x *NodeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFacts.ProtoReflect.Descriptor instead.
 func (*NodeFacts) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NodeFacts) GetHostname() string {
@@ -1203,7 +1281,7 @@ type PlaneFacts struct {
 
 func (x *PlaneFacts) Reset() {
 	*x = PlaneFacts{}
-	mi := &file_engine_api_state_proto_msgTypes[10]
+	mi := &file_engine_api_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1293,7 @@ func (x *PlaneFacts) String() string {
 func (*PlaneFacts) ProtoMessage() {}
 
 func (x *PlaneFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[10]
+	mi := &file_engine_api_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1306,7 @@ func (x *PlaneFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaneFacts.ProtoReflect.Descriptor instead.
 func (*PlaneFacts) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PlaneFacts) GetError() string {
@@ -1314,7 +1392,7 @@ type ClosedPort struct {
 
 func (x *ClosedPort) Reset() {
 	*x = ClosedPort{}
-	mi := &file_engine_api_state_proto_msgTypes[11]
+	mi := &file_engine_api_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1326,7 +1404,7 @@ func (x *ClosedPort) String() string {
 func (*ClosedPort) ProtoMessage() {}
 
 func (x *ClosedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[11]
+	mi := &file_engine_api_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1339,7 +1417,7 @@ func (x *ClosedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedPort.ProtoReflect.Descriptor instead.
 func (*ClosedPort) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ClosedPort) GetHostIp() string {
@@ -1388,7 +1466,7 @@ type Network struct {
 
 func (x *Network) Reset() {
 	*x = Network{}
-	mi := &file_engine_api_state_proto_msgTypes[12]
+	mi := &file_engine_api_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1478,7 @@ func (x *Network) String() string {
 func (*Network) ProtoMessage() {}
 
 func (x *Network) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[12]
+	mi := &file_engine_api_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1491,7 @@ func (x *Network) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Network.ProtoReflect.Descriptor instead.
 func (*Network) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Network) GetId() string {
@@ -1499,7 +1577,7 @@ type RuntimeFacts struct {
 
 func (x *RuntimeFacts) Reset() {
 	*x = RuntimeFacts{}
-	mi := &file_engine_api_state_proto_msgTypes[13]
+	mi := &file_engine_api_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1589,7 @@ func (x *RuntimeFacts) String() string {
 func (*RuntimeFacts) ProtoMessage() {}
 
 func (x *RuntimeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[13]
+	mi := &file_engine_api_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1602,7 @@ func (x *RuntimeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeFacts.ProtoReflect.Descriptor instead.
 func (*RuntimeFacts) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RuntimeFacts) GetName() string {
@@ -1630,7 +1708,7 @@ type Guest struct {
 
 func (x *Guest) Reset() {
 	*x = Guest{}
-	mi := &file_engine_api_state_proto_msgTypes[14]
+	mi := &file_engine_api_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1642,7 +1720,7 @@ func (x *Guest) String() string {
 func (*Guest) ProtoMessage() {}
 
 func (x *Guest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[14]
+	mi := &file_engine_api_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1655,7 +1733,7 @@ func (x *Guest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guest.ProtoReflect.Descriptor instead.
 func (*Guest) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Guest) GetNetwork() string {
@@ -1697,7 +1775,7 @@ type Stack struct {
 
 func (x *Stack) Reset() {
 	*x = Stack{}
-	mi := &file_engine_api_state_proto_msgTypes[15]
+	mi := &file_engine_api_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1709,7 +1787,7 @@ func (x *Stack) String() string {
 func (*Stack) ProtoMessage() {}
 
 func (x *Stack) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[15]
+	mi := &file_engine_api_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1722,7 +1800,7 @@ func (x *Stack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stack.ProtoReflect.Descriptor instead.
 func (*Stack) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Stack) GetName() string {
@@ -1818,7 +1896,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_engine_api_state_proto_msgTypes[16]
+	mi := &file_engine_api_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +1908,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[16]
+	mi := &file_engine_api_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +1921,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Release) GetStack() string {
@@ -1989,7 +2067,7 @@ type ReleaseStep struct {
 
 func (x *ReleaseStep) Reset() {
 	*x = ReleaseStep{}
-	mi := &file_engine_api_state_proto_msgTypes[17]
+	mi := &file_engine_api_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2079,7 @@ func (x *ReleaseStep) String() string {
 func (*ReleaseStep) ProtoMessage() {}
 
 func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[17]
+	mi := &file_engine_api_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2014,7 +2092,7 @@ func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseStep.ProtoReflect.Descriptor instead.
 func (*ReleaseStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReleaseStep) GetService() string {
@@ -2103,7 +2181,7 @@ type Service struct {
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_engine_api_state_proto_msgTypes[18]
+	mi := &file_engine_api_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2193,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[18]
+	mi := &file_engine_api_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2206,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Service) GetId() string {
@@ -2283,7 +2361,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_engine_api_state_proto_msgTypes[19]
+	mi := &file_engine_api_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2295,7 +2373,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[19]
+	mi := &file_engine_api_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2308,7 +2386,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Scale) GetCount() int32 {
@@ -2349,7 +2427,7 @@ type ScaleChange struct {
 
 func (x *ScaleChange) Reset() {
 	*x = ScaleChange{}
-	mi := &file_engine_api_state_proto_msgTypes[20]
+	mi := &file_engine_api_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2439,7 @@ func (x *ScaleChange) String() string {
 func (*ScaleChange) ProtoMessage() {}
 
 func (x *ScaleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[20]
+	mi := &file_engine_api_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2452,7 @@ func (x *ScaleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleChange.ProtoReflect.Descriptor instead.
 func (*ScaleChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ScaleChange) GetKind() string {
@@ -2445,7 +2523,7 @@ type Alert struct {
 
 func (x *Alert) Reset() {
 	*x = Alert{}
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2457,7 +2535,7 @@ func (x *Alert) String() string {
 func (*Alert) ProtoMessage() {}
 
 func (x *Alert) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2470,7 +2548,7 @@ func (x *Alert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alert.ProtoReflect.Descriptor instead.
 func (*Alert) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Alert) GetName() string {
@@ -2521,7 +2599,7 @@ type JobRun struct {
 
 func (x *JobRun) Reset() {
 	*x = JobRun{}
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2611,7 @@ func (x *JobRun) String() string {
 func (*JobRun) ProtoMessage() {}
 
 func (x *JobRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2624,7 @@ func (x *JobRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRun.ProtoReflect.Descriptor instead.
 func (*JobRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobRun) GetNumber() uint64 {
@@ -2674,7 +2752,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2764,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2777,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Version) GetId() string {
@@ -2752,7 +2830,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +2842,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +2855,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Slot) GetId() string {
@@ -2916,7 +2994,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2928,7 +3006,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2941,7 +3019,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Task) GetId() string {
@@ -3201,7 +3279,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3213,7 +3291,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3226,7 +3304,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Revision) GetId() string {
@@ -3263,7 +3341,7 @@ type Phrase struct {
 
 func (x *Phrase) Reset() {
 	*x = Phrase{}
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3275,7 +3353,7 @@ func (x *Phrase) String() string {
 func (*Phrase) ProtoMessage() {}
 
 func (x *Phrase) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3288,7 +3366,7 @@ func (x *Phrase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Phrase.ProtoReflect.Descriptor instead.
 func (*Phrase) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Phrase) GetCode() string {
@@ -3325,7 +3403,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3415,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3428,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Wait) GetReason() string {
@@ -3420,7 +3498,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3432,7 +3510,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3445,7 +3523,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TaskStatus) GetTaskId() string {
@@ -3625,7 +3703,7 @@ type SidecarStatus struct {
 
 func (x *SidecarStatus) Reset() {
 	*x = SidecarStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3637,7 +3715,7 @@ func (x *SidecarStatus) String() string {
 func (*SidecarStatus) ProtoMessage() {}
 
 func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3650,7 +3728,7 @@ func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SidecarStatus.ProtoReflect.Descriptor instead.
 func (*SidecarStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SidecarStatus) GetName() string {
@@ -3713,7 +3791,7 @@ type ReportStatus struct {
 
 func (x *ReportStatus) Reset() {
 	*x = ReportStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3725,7 +3803,7 @@ func (x *ReportStatus) String() string {
 func (*ReportStatus) ProtoMessage() {}
 
 func (x *ReportStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3738,7 +3816,7 @@ func (x *ReportStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStatus.ProtoReflect.Descriptor instead.
 func (*ReportStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReportStatus) GetNodeId() string {
@@ -3786,7 +3864,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +3876,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +3889,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Rollout) GetId() string {
@@ -4010,7 +4088,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4022,7 +4100,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4035,7 +4113,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Op) GetSeq() uint64 {
@@ -4275,7 +4353,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4287,7 +4365,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4300,7 +4378,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Sample) GetAt() *timestamppb.Timestamp {
@@ -4355,7 +4433,7 @@ type SecretValue struct {
 
 func (x *SecretValue) Reset() {
 	*x = SecretValue{}
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4367,7 +4445,7 @@ func (x *SecretValue) String() string {
 func (*SecretValue) ProtoMessage() {}
 
 func (x *SecretValue) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4380,7 +4458,7 @@ func (x *SecretValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretValue.ProtoReflect.Descriptor instead.
 func (*SecretValue) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SecretValue) GetId() string {
@@ -4498,7 +4576,7 @@ type SecretRotation struct {
 
 func (x *SecretRotation) Reset() {
 	*x = SecretRotation{}
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4510,7 +4588,7 @@ func (x *SecretRotation) String() string {
 func (*SecretRotation) ProtoMessage() {}
 
 func (x *SecretRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4523,7 +4601,7 @@ func (x *SecretRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotation.ProtoReflect.Descriptor instead.
 func (*SecretRotation) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SecretRotation) GetName() string {
@@ -4635,7 +4713,7 @@ type SecretRotationStep struct {
 
 func (x *SecretRotationStep) Reset() {
 	*x = SecretRotationStep{}
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4647,7 +4725,7 @@ func (x *SecretRotationStep) String() string {
 func (*SecretRotationStep) ProtoMessage() {}
 
 func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4660,7 +4738,7 @@ func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStep.ProtoReflect.Descriptor instead.
 func (*SecretRotationStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SecretRotationStep) GetStack() string {
@@ -4731,7 +4809,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4743,7 +4821,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4756,7 +4834,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AuditEntry) GetNumber() uint64 {
@@ -4845,7 +4923,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4857,7 +4935,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4870,7 +4948,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Webhook) GetName() string {
@@ -4992,7 +5070,7 @@ type RouteSettings struct {
 
 func (x *RouteSettings) Reset() {
 	*x = RouteSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5004,7 +5082,7 @@ func (x *RouteSettings) String() string {
 func (*RouteSettings) ProtoMessage() {}
 
 func (x *RouteSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5017,7 +5095,7 @@ func (x *RouteSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettings.ProtoReflect.Descriptor instead.
 func (*RouteSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RouteSettings) GetHttpPort() uint32 {
@@ -5110,7 +5188,7 @@ type DnsSettings struct {
 
 func (x *DnsSettings) Reset() {
 	*x = DnsSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5122,7 +5200,7 @@ func (x *DnsSettings) String() string {
 func (*DnsSettings) ProtoMessage() {}
 
 func (x *DnsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5135,7 +5213,7 @@ func (x *DnsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsSettings.ProtoReflect.Descriptor instead.
 func (*DnsSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DnsSettings) GetServer() string {
@@ -5178,7 +5256,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5190,7 +5268,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5203,7 +5281,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DnsRecord) GetName() string {
@@ -5240,7 +5318,7 @@ type AcmeDirectory struct {
 
 func (x *AcmeDirectory) Reset() {
 	*x = AcmeDirectory{}
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5252,7 +5330,7 @@ func (x *AcmeDirectory) String() string {
 func (*AcmeDirectory) ProtoMessage() {}
 
 func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5265,7 +5343,7 @@ func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeDirectory.ProtoReflect.Descriptor instead.
 func (*AcmeDirectory) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AcmeDirectory) GetUrl() string {
@@ -5313,7 +5391,7 @@ type Issuer struct {
 
 func (x *Issuer) Reset() {
 	*x = Issuer{}
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5325,7 +5403,7 @@ func (x *Issuer) String() string {
 func (*Issuer) ProtoMessage() {}
 
 func (x *Issuer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5338,7 +5416,7 @@ func (x *Issuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Issuer.ProtoReflect.Descriptor instead.
 func (*Issuer) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Issuer) GetId() string {
@@ -5415,7 +5493,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5427,7 +5505,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5440,7 +5518,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Certificate) GetName() string {
@@ -5556,7 +5634,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5568,7 +5646,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5581,7 +5659,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TicketKeys) GetKeys() [][]byte {
@@ -5627,7 +5705,7 @@ type CertificateOrder struct {
 
 func (x *CertificateOrder) Reset() {
 	*x = CertificateOrder{}
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5639,7 +5717,7 @@ func (x *CertificateOrder) String() string {
 func (*CertificateOrder) ProtoMessage() {}
 
 func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5652,7 +5730,7 @@ func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateOrder.ProtoReflect.Descriptor instead.
 func (*CertificateOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CertificateOrder) GetIssuer() string {
@@ -5746,7 +5824,7 @@ type CertificateFailure struct {
 
 func (x *CertificateFailure) Reset() {
 	*x = CertificateFailure{}
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5758,7 +5836,7 @@ func (x *CertificateFailure) String() string {
 func (*CertificateFailure) ProtoMessage() {}
 
 func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5771,7 +5849,7 @@ func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFailure.ProtoReflect.Descriptor instead.
 func (*CertificateFailure) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CertificateFailure) GetIssuer() string {
@@ -5813,7 +5891,7 @@ var File_engine_api_state_proto protoreflect.FileDescriptor
 
 const file_engine_api_state_proto_rawDesc = "" +
 	"\n" +
-	"\x16engine/api/state.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18engine/api/ingress.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x15engine/api/team.proto\"\xaf\x03\n" +
+	"\x16engine/api/state.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18engine/api/ingress.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x15engine/api/team.proto\"\xe1\x03\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -5830,7 +5908,17 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05login\x18\t \x01(\v2\x16.orch.v1.LoginSettingsB\b\x88\xb5\x18\t\x90\xb5\x18\x01R\x05login\x12/\n" +
 	"\x10volumes_recorded\x18\n" +
 	" \x01(\bB\x04\x88\xb5\x18\vR\x0fvolumesRecorded\x12-\n" +
-	"\x0fgrants_recorded\x18\v \x01(\bB\x04\x88\xb5\x18\vR\x0egrantsRecorded\"\xf6\x01\n" +
+	"\x0fgrants_recorded\x18\v \x01(\bB\x04\x88\xb5\x18\vR\x0egrantsRecorded\x120\n" +
+	"\alineage\x18\f \x01(\v2\x10.orch.v1.LineageB\x04\x88\xb5\x18\fR\alineage\"\x87\x02\n" +
+	"\aLineage\x12\x14\n" +
+	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x02id\x12?\n" +
+	"\n" +
+	"started_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\tstartedAt\x12C\n" +
+	"\tancestors\x18\x03 \x03(\v2\x1f.orch.v1.Lineage.AncestorsEntryB\x04\x88\xb5\x18\fR\tancestors\x12\"\n" +
+	"\trehearsal\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\trehearsal\x1a<\n" +
+	"\x0eAncestorsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf6\x01\n" +
 	"\rLoginSettings\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12#\n" +
@@ -6508,230 +6596,235 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
 	(*Cluster)(nil),               // 2: orch.v1.Cluster
-	(*LoginSettings)(nil),         // 3: orch.v1.LoginSettings
-	(*LoginRole)(nil),             // 4: orch.v1.LoginRole
-	(*Trust)(nil),                 // 5: orch.v1.Trust
-	(*Root)(nil),                  // 6: orch.v1.Root
-	(*RemovedNode)(nil),           // 7: orch.v1.RemovedNode
-	(*JoinToken)(nil),             // 8: orch.v1.JoinToken
-	(*Operator)(nil),              // 9: orch.v1.Operator
-	(*Node)(nil),                  // 10: orch.v1.Node
-	(*NodeFacts)(nil),             // 11: orch.v1.NodeFacts
-	(*PlaneFacts)(nil),            // 12: orch.v1.PlaneFacts
-	(*ClosedPort)(nil),            // 13: orch.v1.ClosedPort
-	(*Network)(nil),               // 14: orch.v1.Network
-	(*RuntimeFacts)(nil),          // 15: orch.v1.RuntimeFacts
-	(*Guest)(nil),                 // 16: orch.v1.Guest
-	(*Stack)(nil),                 // 17: orch.v1.Stack
-	(*Release)(nil),               // 18: orch.v1.Release
-	(*ReleaseStep)(nil),           // 19: orch.v1.ReleaseStep
-	(*Service)(nil),               // 20: orch.v1.Service
-	(*Scale)(nil),                 // 21: orch.v1.Scale
-	(*ScaleChange)(nil),           // 22: orch.v1.ScaleChange
-	(*Alert)(nil),                 // 23: orch.v1.Alert
-	(*JobRun)(nil),                // 24: orch.v1.JobRun
-	(*Version)(nil),               // 25: orch.v1.Version
-	(*Slot)(nil),                  // 26: orch.v1.Slot
-	(*Task)(nil),                  // 27: orch.v1.Task
-	(*Revision)(nil),              // 28: orch.v1.Revision
-	(*Phrase)(nil),                // 29: orch.v1.Phrase
-	(*Wait)(nil),                  // 30: orch.v1.Wait
-	(*TaskStatus)(nil),            // 31: orch.v1.TaskStatus
-	(*SidecarStatus)(nil),         // 32: orch.v1.SidecarStatus
-	(*ReportStatus)(nil),          // 33: orch.v1.ReportStatus
-	(*Rollout)(nil),               // 34: orch.v1.Rollout
-	(*Op)(nil),                    // 35: orch.v1.Op
-	(*Sample)(nil),                // 36: orch.v1.Sample
-	(*SecretValue)(nil),           // 37: orch.v1.SecretValue
-	(*SecretRotation)(nil),        // 38: orch.v1.SecretRotation
-	(*SecretRotationStep)(nil),    // 39: orch.v1.SecretRotationStep
-	(*AuditEntry)(nil),            // 40: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 41: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 42: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 43: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 44: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 45: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 46: orch.v1.Issuer
-	(*Certificate)(nil),           // 47: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 48: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 49: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 50: orch.v1.CertificateFailure
-	nil,                           // 51: orch.v1.Node.LabelsEntry
-	nil,                           // 52: orch.v1.Stack.TakenOverEntry
-	nil,                           // 53: orch.v1.Release.OriginsEntry
-	nil,                           // 54: orch.v1.Service.AddressesEntry
-	nil,                           // 55: orch.v1.Task.AddressesEntry
-	nil,                           // 56: orch.v1.Task.GenerationsEntry
-	nil,                           // 57: orch.v1.Revision.DigestsEntry
-	nil,                           // 58: orch.v1.Op.PlacesEntry
-	(*timestamppb.Timestamp)(nil), // 59: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 60: google.protobuf.Duration
-	(*CiRun)(nil),                 // 61: orch.v1.CiRun
-	(*NetworkSpec)(nil),           // 62: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 63: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 64: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 65: orch.v1.Load
-	(*TaskSpec)(nil),              // 66: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 67: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 68: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 69: orch.v1.Probe
-	(*Change)(nil),                // 70: orch.v1.Change
-	(*Tracing)(nil),               // 71: orch.v1.Tracing
-	(*Maintenance)(nil),           // 72: orch.v1.Maintenance
+	(*Lineage)(nil),               // 3: orch.v1.Lineage
+	(*LoginSettings)(nil),         // 4: orch.v1.LoginSettings
+	(*LoginRole)(nil),             // 5: orch.v1.LoginRole
+	(*Trust)(nil),                 // 6: orch.v1.Trust
+	(*Root)(nil),                  // 7: orch.v1.Root
+	(*RemovedNode)(nil),           // 8: orch.v1.RemovedNode
+	(*JoinToken)(nil),             // 9: orch.v1.JoinToken
+	(*Operator)(nil),              // 10: orch.v1.Operator
+	(*Node)(nil),                  // 11: orch.v1.Node
+	(*NodeFacts)(nil),             // 12: orch.v1.NodeFacts
+	(*PlaneFacts)(nil),            // 13: orch.v1.PlaneFacts
+	(*ClosedPort)(nil),            // 14: orch.v1.ClosedPort
+	(*Network)(nil),               // 15: orch.v1.Network
+	(*RuntimeFacts)(nil),          // 16: orch.v1.RuntimeFacts
+	(*Guest)(nil),                 // 17: orch.v1.Guest
+	(*Stack)(nil),                 // 18: orch.v1.Stack
+	(*Release)(nil),               // 19: orch.v1.Release
+	(*ReleaseStep)(nil),           // 20: orch.v1.ReleaseStep
+	(*Service)(nil),               // 21: orch.v1.Service
+	(*Scale)(nil),                 // 22: orch.v1.Scale
+	(*ScaleChange)(nil),           // 23: orch.v1.ScaleChange
+	(*Alert)(nil),                 // 24: orch.v1.Alert
+	(*JobRun)(nil),                // 25: orch.v1.JobRun
+	(*Version)(nil),               // 26: orch.v1.Version
+	(*Slot)(nil),                  // 27: orch.v1.Slot
+	(*Task)(nil),                  // 28: orch.v1.Task
+	(*Revision)(nil),              // 29: orch.v1.Revision
+	(*Phrase)(nil),                // 30: orch.v1.Phrase
+	(*Wait)(nil),                  // 31: orch.v1.Wait
+	(*TaskStatus)(nil),            // 32: orch.v1.TaskStatus
+	(*SidecarStatus)(nil),         // 33: orch.v1.SidecarStatus
+	(*ReportStatus)(nil),          // 34: orch.v1.ReportStatus
+	(*Rollout)(nil),               // 35: orch.v1.Rollout
+	(*Op)(nil),                    // 36: orch.v1.Op
+	(*Sample)(nil),                // 37: orch.v1.Sample
+	(*SecretValue)(nil),           // 38: orch.v1.SecretValue
+	(*SecretRotation)(nil),        // 39: orch.v1.SecretRotation
+	(*SecretRotationStep)(nil),    // 40: orch.v1.SecretRotationStep
+	(*AuditEntry)(nil),            // 41: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 42: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 43: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 44: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 45: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 46: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 47: orch.v1.Issuer
+	(*Certificate)(nil),           // 48: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 49: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 50: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 51: orch.v1.CertificateFailure
+	nil,                           // 52: orch.v1.Lineage.AncestorsEntry
+	nil,                           // 53: orch.v1.Node.LabelsEntry
+	nil,                           // 54: orch.v1.Stack.TakenOverEntry
+	nil,                           // 55: orch.v1.Release.OriginsEntry
+	nil,                           // 56: orch.v1.Service.AddressesEntry
+	nil,                           // 57: orch.v1.Task.AddressesEntry
+	nil,                           // 58: orch.v1.Task.GenerationsEntry
+	nil,                           // 59: orch.v1.Revision.DigestsEntry
+	nil,                           // 60: orch.v1.Op.PlacesEntry
+	(*timestamppb.Timestamp)(nil), // 61: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 62: google.protobuf.Duration
+	(*CiRun)(nil),                 // 63: orch.v1.CiRun
+	(*NetworkSpec)(nil),           // 64: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 65: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 66: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 67: orch.v1.Load
+	(*TaskSpec)(nil),              // 68: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 69: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 70: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 71: orch.v1.Probe
+	(*Change)(nil),                // 72: orch.v1.Change
+	(*Tracing)(nil),               // 73: orch.v1.Tracing
+	(*Maintenance)(nil),           // 74: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	59,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
-	5,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
-	7,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
-	3,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
-	4,   // 4: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	60,  // 5: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
-	6,   // 6: orch.v1.Trust.current:type_name -> orch.v1.Root
-	6,   // 7: orch.v1.Trust.next:type_name -> orch.v1.Root
-	6,   // 8: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	59,  // 9: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	59,  // 10: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	59,  // 11: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	59,  // 12: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	59,  // 13: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	59,  // 14: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	61,  // 15: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	59,  // 16: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	59,  // 17: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	51,  // 18: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
-	11,  // 19: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	59,  // 20: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	59,  // 21: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
-	29,  // 22: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
-	15,  // 23: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	59,  // 24: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
-	12,  // 25: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
-	13,  // 26: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	62,  // 27: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	59,  // 28: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
-	16,  // 29: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	59,  // 30: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	52,  // 31: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	59,  // 32: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	63,  // 33: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	59,  // 34: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	59,  // 35: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	19,  // 36: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	53,  // 37: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	29,  // 38: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	29,  // 39: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
-	29,  // 40: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	64,  // 41: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	64,  // 42: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	59,  // 43: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	59,  // 44: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	24,  // 45: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	54,  // 46: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	24,  // 47: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	24,  // 48: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	23,  // 49: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	59,  // 50: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	21,  // 51: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	22,  // 52: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	59,  // 53: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	29,  // 54: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	65,  // 55: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	59,  // 56: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	59,  // 57: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	59,  // 58: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	59,  // 59: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	59,  // 60: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	29,  // 61: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	66,  // 62: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 63: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	30,  // 64: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	31,  // 65: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	59,  // 66: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	59,  // 67: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	59,  // 68: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	55,  // 69: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	59,  // 70: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	28,  // 71: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	29,  // 72: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	29,  // 73: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	29,  // 74: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	29,  // 75: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	56,  // 76: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	57,  // 77: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	59,  // 78: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	29,  // 79: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	59,  // 80: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	59,  // 81: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	29,  // 82: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 83: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	59,  // 84: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	59,  // 85: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	59,  // 86: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	59,  // 87: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	59,  // 88: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	32,  // 89: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	67,  // 90: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	59,  // 91: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	29,  // 92: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	59,  // 93: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	0,   // 94: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	59,  // 95: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	31,  // 96: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	68,  // 97: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	59,  // 98: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	59,  // 99: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	35,  // 100: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	59,  // 101: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	64,  // 102: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	64,  // 103: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	29,  // 104: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	60,  // 105: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	59,  // 106: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	59,  // 107: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	59,  // 108: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	60,  // 109: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	69,  // 110: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	60,  // 111: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	36,  // 112: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	10,  // 113: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	58,  // 114: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	29,  // 115: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	59,  // 116: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	59,  // 117: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	59,  // 118: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	39,  // 119: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	70,  // 120: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	59,  // 121: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	61,  // 122: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	59,  // 123: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	45,  // 124: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	43,  // 125: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	71,  // 126: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	72,  // 127: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	50,  // 128: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	50,  // 129: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	59,  // 130: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	59,  // 131: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	49,  // 132: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	50,  // 133: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	59,  // 134: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	44,  // 135: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	59,  // 136: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	59,  // 137: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	59,  // 138: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	59,  // 139: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	59,  // 140: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	59,  // 141: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	142, // [142:142] is the sub-list for method output_type
-	142, // [142:142] is the sub-list for method input_type
-	142, // [142:142] is the sub-list for extension type_name
-	142, // [142:142] is the sub-list for extension extendee
-	0,   // [0:142] is the sub-list for field type_name
+	61,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	6,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
+	8,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
+	4,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
+	3,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
+	61,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	52,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	5,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
+	62,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	7,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
+	7,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
+	7,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
+	61,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	61,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	61,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	61,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	61,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	61,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	61,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	61,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	53,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	12,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
+	61,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	61,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	30,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
+	16,  // 26: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
+	61,  // 27: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	13,  // 28: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
+	14,  // 29: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
+	64,  // 30: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	61,  // 31: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	17,  // 32: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
+	61,  // 33: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	54,  // 34: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	61,  // 35: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	65,  // 36: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	61,  // 37: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	61,  // 38: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	20,  // 39: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
+	55,  // 40: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	30,  // 41: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	30,  // 42: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	30,  // 43: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	66,  // 44: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	66,  // 45: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	61,  // 46: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	61,  // 47: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	25,  // 48: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	56,  // 49: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	25,  // 50: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	25,  // 51: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	24,  // 52: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	61,  // 53: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	22,  // 54: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	23,  // 55: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	61,  // 56: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	30,  // 57: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	67,  // 58: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	61,  // 59: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	61,  // 60: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	61,  // 61: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	61,  // 62: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	61,  // 63: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	30,  // 64: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	68,  // 65: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 66: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	31,  // 67: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	32,  // 68: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	61,  // 69: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	61,  // 70: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	61,  // 71: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	57,  // 72: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	61,  // 73: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	29,  // 74: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	30,  // 75: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	30,  // 76: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	30,  // 77: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	30,  // 78: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	58,  // 79: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	59,  // 80: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	61,  // 81: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	30,  // 82: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	61,  // 83: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	61,  // 84: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	30,  // 85: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 86: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	61,  // 87: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	61,  // 88: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	61,  // 89: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	61,  // 90: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	61,  // 91: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	33,  // 92: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	69,  // 93: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	61,  // 94: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	30,  // 95: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	61,  // 96: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	0,   // 97: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	61,  // 98: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	32,  // 99: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	70,  // 100: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	61,  // 101: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	61,  // 102: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	36,  // 103: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	61,  // 104: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	66,  // 105: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	66,  // 106: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	30,  // 107: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	62,  // 108: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	61,  // 109: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	61,  // 110: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	61,  // 111: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	62,  // 112: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	71,  // 113: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	62,  // 114: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	37,  // 115: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	11,  // 116: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	60,  // 117: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	30,  // 118: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	61,  // 119: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	61,  // 120: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	61,  // 121: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	40,  // 122: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	72,  // 123: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	61,  // 124: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	63,  // 125: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	61,  // 126: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	46,  // 127: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	44,  // 128: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	73,  // 129: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	74,  // 130: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	51,  // 131: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	51,  // 132: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	61,  // 133: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	61,  // 134: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	50,  // 135: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	51,  // 136: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	61,  // 137: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	45,  // 138: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	61,  // 139: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	61,  // 140: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	61,  // 141: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	61,  // 142: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	61,  // 143: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	61,  // 144: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	145, // [145:145] is the sub-list for method output_type
+	145, // [145:145] is the sub-list for method input_type
+	145, // [145:145] is the sub-list for extension type_name
+	145, // [145:145] is the sub-list for extension extendee
+	0,   // [0:145] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -6745,15 +6838,15 @@ func file_engine_api_state_proto_init() {
 	file_engine_api_since_proto_init()
 	file_engine_api_spec_proto_init()
 	file_engine_api_team_proto_init()
-	file_engine_api_state_proto_msgTypes[9].OneofWrappers = []any{}
-	file_engine_api_state_proto_msgTypes[34].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[10].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   57,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
