@@ -1660,6 +1660,7 @@ type EndpointNode struct {
 	Behind        string                 `protobuf:"bytes,9,opt,name=behind,proto3" json:"behind,omitempty"`                                  // address of the NAT that the node is behind; empty: no NAT
 	Relays        bool                   `protobuf:"varint,10,opt,name=relays,proto3" json:"relays,omitempty"`                                // it may forward other nodes' mesh datagrams, on its relay's port, UDP
 	OwnAddresses  []string               `protobuf:"bytes,11,rep,name=own_addresses,json=ownAddresses,proto3" json:"own_addresses,omitempty"` // as in PlaneFacts
+	Disruption    string                 `protobuf:"bytes,12,opt,name=disruption,proto3" json:"disruption,omitempty"`                         // as in PlaneFacts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1769,6 +1770,13 @@ func (x *EndpointNode) GetOwnAddresses() []string {
 		return x.OwnAddresses
 	}
 	return nil
+}
+
+func (x *EndpointNode) GetDisruption() string {
+	if x != nil {
+		return x.Disruption
+	}
+	return ""
 }
 
 // EndpointService holds what all endpoints of a service have in common.
@@ -5042,7 +5050,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06subnet\x18\x03 \x01(\tR\x06subnet\x12\x1c\n" +
 	"\tencrypted\x18\x04 \x01(\bR\tencrypted\x12\x1a\n" +
 	"\binternal\x18\x05 \x01(\bR\binternal\x12\x10\n" +
-	"\x03mtu\x18\x06 \x01(\x05R\x03mtu\"\xe8\x02\n" +
+	"\x03mtu\x18\x06 \x01(\x05R\x03mtu\"\x92\x03\n" +
 	"\fEndpointNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05relay\x18\x02 \x01(\tR\x05relay\x12\x18\n" +
@@ -5055,7 +5063,10 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06behind\x18\t \x01(\tB\x04\x88\xb5\x18\x03R\x06behind\x12\x1c\n" +
 	"\x06relays\x18\n" +
 	" \x01(\bB\x04\x88\xb5\x18\x03R\x06relays\x12-\n" +
-	"\rown_addresses\x18\v \x03(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\fownAddresses\"\x8b\a\n" +
+	"\rown_addresses\x18\v \x03(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\fownAddresses\x12(\n" +
+	"\n" +
+	"disruption\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\n" +
+	"disruption\"\x8b\a\n" +
 	"\x0fEndpointService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12'\n" +
 	"\x05ports\x18\x02 \x03(\v2\x11.orch.v1.PortSpecR\x05ports\x12\x18\n" +

@@ -9,6 +9,9 @@ const (
 	// StaleHeader of a response is the reason why it may be stale: the engine answered from its own
 	// state, as there was no leader.
 	StaleHeader = "Orch-Stale"
+	// EngineHeader of a response to an operator has a value for each engine: its node id, name and address, separated
+	// by spaces.
+	EngineHeader = "Orch-Engine"
 )
 
 // Values of ReasonHeader.
@@ -21,6 +24,8 @@ const (
 	ReasonAgain = "again"
 	// ReasonWorker: this host has no engine.
 	ReasonWorker = "worker"
+	// ReasonDemote: the node can be removed once it is no longer an engine.
+	ReasonDemote = "demote"
 	// ReasonNoQuorum: the engine has had no leader since it started, so it doesn't know the cluster's state.
 	ReasonNoQuorum = "no-quorum"
 )

@@ -1075,6 +1075,7 @@ func (x *LeaveClusterRequest) GetAbandonVolumes() bool {
 
 type LeaveClusterResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Refusal       string                 `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"` // with force: why the cluster has not removed the node; empty: it has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1107,6 +1108,13 @@ func (x *LeaveClusterResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use LeaveClusterResponse.ProtoReflect.Descriptor instead.
 func (*LeaveClusterResponse) Descriptor() ([]byte, []int) {
 	return file_engine_api_node_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *LeaveClusterResponse) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
 }
 
 type AdvertiseRequest struct {
@@ -1364,8 +1372,9 @@ const file_engine_api_node_proto_rawDesc = "" +
 	"\x0eUnlockResponse\"T\n" +
 	"\x13LeaveClusterRequest\x12\x14\n" +
 	"\x05force\x18\x01 \x01(\bR\x05force\x12'\n" +
-	"\x0fabandon_volumes\x18\x02 \x01(\bR\x0eabandonVolumes\"\x16\n" +
-	"\x14LeaveClusterResponse\"&\n" +
+	"\x0fabandon_volumes\x18\x02 \x01(\bR\x0eabandonVolumes\"6\n" +
+	"\x14LeaveClusterResponse\x12\x1e\n" +
+	"\arefusal\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\arefusal\"&\n" +
 	"\x10AdvertiseRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\"-\n" +
 	"\x11AdvertiseResponse\x12\x18\n" +

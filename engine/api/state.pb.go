@@ -1273,8 +1273,10 @@ type PlaneFacts struct {
 	Closed   []*ClosedPort          `protobuf:"bytes,8,rep,name=closed,proto3" json:"closed,omitempty"`                      // published ports that it can't listen on
 	Behind   string                 `protobuf:"bytes,9,opt,name=behind,proto3" json:"behind,omitempty"`                      // address of the NAT that it is behind; empty: no NAT
 	// The host's addresses, if the IP address that it advertises isn't among them. A router may forward that one.
-	OwnAddresses  []string `protobuf:"bytes,10,rep,name=own_addresses,json=ownAddresses,proto3" json:"own_addresses,omitempty"`
-	AddressLost   bool     `protobuf:"varint,11,opt,name=address_lost,json=addressLost,proto3" json:"address_lost,omitempty"` // the host had the advertised address, and no longer has
+	OwnAddresses []string `protobuf:"bytes,10,rep,name=own_addresses,json=ownAddresses,proto3" json:"own_addresses,omitempty"`
+	AddressLost  bool     `protobuf:"varint,11,opt,name=address_lost,json=addressLost,proto3" json:"address_lost,omitempty"` // the host had the advertised address, and no longer has
+	// What has interrupted its networks in the last seconds, such as "Docker has just stopped"; empty: nothing.
+	Disruption    string `protobuf:"bytes,12,opt,name=disruption,proto3" json:"disruption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1377,6 +1379,13 @@ func (x *PlaneFacts) GetAddressLost() bool {
 		return x.AddressLost
 	}
 	return false
+}
+
+func (x *PlaneFacts) GetDisruption() string {
+	if x != nil {
+		return x.Disruption
+	}
+	return ""
 }
 
 // ClosedPort is a published port that a node can't listen on.
@@ -6023,7 +6032,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\vcommand_set\x18\x11 \x01(\rB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\n" +
 	"commandSet\x12 \n" +
 	"\x06restic\x18\x12 \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x06resticB\a\n" +
-	"\x05_gpus\"\xc2\x02\n" +
+	"\x05_gpus\"\xec\x02\n" +
 	"\n" +
 	"PlaneFacts\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x19\n" +
@@ -6036,7 +6045,10 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06behind\x18\t \x01(\tR\x06behind\x12-\n" +
 	"\rown_addresses\x18\n" +
 	" \x03(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\fownAddresses\x12+\n" +
-	"\faddress_lost\x18\v \x01(\bB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\vaddressLost\"g\n" +
+	"\faddress_lost\x18\v \x01(\bB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\vaddressLost\x12(\n" +
+	"\n" +
+	"disruption\x18\f \x01(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\n" +
+	"disruption\"g\n" +
 	"\n" +
 	"ClosedPort\x12\x17\n" +
 	"\ahost_ip\x18\x01 \x01(\tR\x06hostIp\x12\x12\n" +
