@@ -353,6 +353,8 @@ type Backup struct {
 	Check      *BackupCheck           `protobuf:"bytes,20,opt,name=check,proto3" json:"check,omitempty"` // the newest; unset: it was never verified
 	// When retention or an admin gave it up. It can't be restored any more, and the row goes once restic has removed it.
 	ExpiredAt     *timestamppb.Timestamp `protobuf:"bytes,21,opt,name=expired_at,json=expiredAt,proto3" json:"expired_at,omitempty"`
+	Allocated     uint64                 `protobuf:"varint,22,opt,name=allocated,proto3" json:"allocated,omitempty"` // as in BackupWork
+	Corrupt       []string               `protobuf:"bytes,23,rep,name=corrupt,proto3" json:"corrupt,omitempty"`      // as in RepositoryDamage
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -534,12 +536,27 @@ func (x *Backup) GetExpiredAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Backup) GetAllocated() uint64 {
+	if x != nil {
+		return x.Allocated
+	}
+	return 0
+}
+
+func (x *Backup) GetCorrupt() []string {
+	if x != nil {
+		return x.Corrupt
+	}
+	return nil
+}
+
 // FolderMode is the owner and the permissions of a volume's folder, which restic doesn't store.
 type FolderMode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Uid           uint32                 `protobuf:"varint,1,opt,name=uid,proto3" json:"uid,omitempty"`
 	Gid           uint32                 `protobuf:"varint,2,opt,name=gid,proto3" json:"gid,omitempty"`
-	Mode          uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"` // as for chmod(2)
+	Mode          uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`    // as for chmod(2)
+	Xattrs        []*ExtendedAttribute   `protobuf:"bytes,4,rep,name=xattrs,proto3" json:"xattrs,omitempty"` // including ACLs, sorted by name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -595,22 +612,84 @@ func (x *FolderMode) GetMode() uint32 {
 	return 0
 }
 
+func (x *FolderMode) GetXattrs() []*ExtendedAttribute {
+	if x != nil {
+		return x.Xattrs
+	}
+	return nil
+}
+
+// ExtendedAttribute is as in xattr(7).
+type ExtendedAttribute struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExtendedAttribute) Reset() {
+	*x = ExtendedAttribute{}
+	mi := &file_engine_api_backup_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExtendedAttribute) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExtendedAttribute) ProtoMessage() {}
+
+func (x *ExtendedAttribute) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_backup_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExtendedAttribute.ProtoReflect.Descriptor instead.
+func (*ExtendedAttribute) Descriptor() ([]byte, []int) {
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ExtendedAttribute) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *ExtendedAttribute) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
 // BackupCheck is the result of restoring a backup to a scratch volume.
 type BackupCheck struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	At            *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=at,proto3" json:"at,omitempty"`
-	Ok            bool                   `protobuf:"varint,2,opt,name=ok,proto3" json:"ok,omitempty"`
-	Took          *durationpb.Duration   `protobuf:"bytes,3,opt,name=took,proto3" json:"took,omitempty"` // the restore and the job: about as long as a recovery
-	NodeName      string                 `protobuf:"bytes,4,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
-	Job           string                 `protobuf:"bytes,5,opt,name=job,proto3" json:"job,omitempty"`     // name; empty: it was only restored
-	Error         string                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"` // as in BackupWork
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	At       *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=at,proto3" json:"at,omitempty"`
+	Ok       bool                   `protobuf:"varint,2,opt,name=ok,proto3" json:"ok,omitempty"`
+	Took     *durationpb.Duration   `protobuf:"bytes,3,opt,name=took,proto3" json:"took,omitempty"` // the restore and the job: about as long as a recovery
+	NodeName string                 `protobuf:"bytes,4,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	Job      string                 `protobuf:"bytes,5,opt,name=job,proto3" json:"job,omitempty"`     // name; empty: it was only restored
+	Error    string                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"` // as in BackupWork
+	// It wasn't restored: a check of its repository has found that it lacks data.
+	OfRepository  bool `protobuf:"varint,7,opt,name=of_repository,json=ofRepository,proto3" json:"of_repository,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupCheck) Reset() {
 	*x = BackupCheck{}
-	mi := &file_engine_api_backup_proto_msgTypes[6]
+	mi := &file_engine_api_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +701,7 @@ func (x *BackupCheck) String() string {
 func (*BackupCheck) ProtoMessage() {}
 
 func (x *BackupCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[6]
+	mi := &file_engine_api_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +714,7 @@ func (x *BackupCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCheck.ProtoReflect.Descriptor instead.
 func (*BackupCheck) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupCheck) GetAt() *timestamppb.Timestamp {
@@ -680,6 +759,13 @@ func (x *BackupCheck) GetError() string {
 	return ""
 }
 
+func (x *BackupCheck) GetOfRepository() bool {
+	if x != nil {
+		return x.OfRepository
+	}
+	return false
+}
+
 // BackupRun is one piece of work on backups, for one node. The newest few of each subject stay after their end.
 type BackupRun struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -706,20 +792,21 @@ type BackupRun struct {
 	IntoKey   string   `protobuf:"bytes,18,opt,name=into_key,json=intoKey,proto3" json:"into_key,omitempty"` // snapshot: key of the row in the trash whose generation it fills
 	// run | copy | stop | last_pass | upload. Most runs have only the first. Those whose tasks the engine stops have the
 	// others instead: the node has no work in `stop`, and a snapshot ends after `last_pass`.
-	Step          string                 `protobuf:"bytes,19,opt,name=step,proto3" json:"step,omitempty"`
-	Work          *BackupWork            `protobuf:"bytes,20,opt,name=work,proto3" json:"work,omitempty"`       // of the latest step whose end the node has reported
-	Outcome       string                 `protobuf:"bytes,21,opt,name=outcome,proto3" json:"outcome,omitempty"` // empty while in progress; succeeded | failed | cancelled
-	Reason        string                 `protobuf:"bytes,22,opt,name=reason,proto3" json:"reason,omitempty"`
-	ReasonPhrase  *Phrase                `protobuf:"bytes,23,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
-	EndedAt       *timestamppb.Timestamp `protobuf:"bytes,24,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
-	Failures      uint32                 `protobuf:"varint,25,opt,name=failures,proto3" json:"failures,omitempty"` // consecutive ones of its kind, target and copy before this run
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Step            string                 `protobuf:"bytes,19,opt,name=step,proto3" json:"step,omitempty"`
+	Work            *BackupWork            `protobuf:"bytes,20,opt,name=work,proto3" json:"work,omitempty"`       // of the latest step whose end the node has reported
+	Outcome         string                 `protobuf:"bytes,21,opt,name=outcome,proto3" json:"outcome,omitempty"` // empty while in progress; succeeded | failed | cancelled
+	Reason          string                 `protobuf:"bytes,22,opt,name=reason,proto3" json:"reason,omitempty"`
+	ReasonPhrase    *Phrase                `protobuf:"bytes,23,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
+	EndedAt         *timestamppb.Timestamp `protobuf:"bytes,24,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
+	Failures        uint32                 `protobuf:"varint,25,opt,name=failures,proto3" json:"failures,omitempty"`                                     // consecutive ones of its kind, target and copy before this run
+	RepositoryCheck *RepositoryCheck       `protobuf:"bytes,26,opt,name=repository_check,json=repositoryCheck,proto3" json:"repository_check,omitempty"` // backup: unset if none is due
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *BackupRun) Reset() {
 	*x = BackupRun{}
-	mi := &file_engine_api_backup_proto_msgTypes[7]
+	mi := &file_engine_api_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +818,7 @@ func (x *BackupRun) String() string {
 func (*BackupRun) ProtoMessage() {}
 
 func (x *BackupRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[7]
+	mi := &file_engine_api_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +831,7 @@ func (x *BackupRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRun.ProtoReflect.Descriptor instead.
 func (*BackupRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupRun) GetSubject() string {
@@ -922,6 +1009,147 @@ func (x *BackupRun) GetFailures() uint32 {
 	return 0
 }
 
+func (x *BackupRun) GetRepositoryCheck() *RepositoryCheck {
+	if x != nil {
+		return x.RepositoryCheck
+	}
+	return nil
+}
+
+// RepositoryCheck has a run check and repair its repository before it makes its backup.
+type RepositoryCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The data is divided into `parts`, of which `part` is read, counted from 1. 0: only the structure is checked.
+	Part  uint32 `protobuf:"varint,1,opt,name=part,proto3" json:"part,omitempty"`
+	Parts uint32 `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"`
+	// The short ids of the copy's backups that should be whole, and of those that are known to lack data.
+	Whole         []string `protobuf:"bytes,3,rep,name=whole,proto3" json:"whole,omitempty"`
+	Broken        []string `protobuf:"bytes,4,rep,name=broken,proto3" json:"broken,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepositoryCheck) Reset() {
+	*x = RepositoryCheck{}
+	mi := &file_engine_api_backup_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepositoryCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepositoryCheck) ProtoMessage() {}
+
+func (x *RepositoryCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_backup_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepositoryCheck.ProtoReflect.Descriptor instead.
+func (*RepositoryCheck) Descriptor() ([]byte, []int) {
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *RepositoryCheck) GetPart() uint32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *RepositoryCheck) GetParts() uint32 {
+	if x != nil {
+		return x.Parts
+	}
+	return 0
+}
+
+func (x *RepositoryCheck) GetWhole() []string {
+	if x != nil {
+		return x.Whole
+	}
+	return nil
+}
+
+func (x *RepositoryCheck) GetBroken() []string {
+	if x != nil {
+		return x.Broken
+	}
+	return nil
+}
+
+// RepositoryDamage is what a RepositoryCheck has found.
+type RepositoryDamage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Found string                 `protobuf:"bytes,1,opt,name=found,proto3" json:"found,omitempty"` // in restic's words
+	// The short ids of the backups that still lack data after the repair, unless that was known.
+	Broken []string `protobuf:"bytes,2,rep,name=broken,proto3" json:"broken,omitempty"`
+	// The paths in the repository of files with wrong content that restic can't remove. Any backup may depend on them.
+	Corrupt       []string `protobuf:"bytes,3,rep,name=corrupt,proto3" json:"corrupt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepositoryDamage) Reset() {
+	*x = RepositoryDamage{}
+	mi := &file_engine_api_backup_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepositoryDamage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepositoryDamage) ProtoMessage() {}
+
+func (x *RepositoryDamage) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_backup_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepositoryDamage.ProtoReflect.Descriptor instead.
+func (*RepositoryDamage) Descriptor() ([]byte, []int) {
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *RepositoryDamage) GetFound() string {
+	if x != nil {
+		return x.Found
+	}
+	return ""
+}
+
+func (x *RepositoryDamage) GetBroken() []string {
+	if x != nil {
+		return x.Broken
+	}
+	return nil
+}
+
+func (x *RepositoryDamage) GetCorrupt() []string {
+	if x != nil {
+		return x.Corrupt
+	}
+	return nil
+}
+
 // BackupWork is the result or the progress of one step of a run.
 type BackupWork struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -943,18 +1171,21 @@ type BackupWork struct {
 	Done     uint64                 `protobuf:"varint,16,opt,name=done,proto3" json:"done,omitempty"`   // progress: bytes of `size`
 	// verify: the error shows that the backup is bad, not that the target or the node is out of order.
 	Refuted bool `protobuf:"varint,17,opt,name=refuted,proto3" json:"refuted,omitempty"`
-	// backup: if the repository has lost the previous backup, the ids of all snapshots that it has now.
+	// backup: if the repository has lost a backup, the ids of all snapshots that it has now.
 	Remaining []string `protobuf:"bytes,18,rep,name=remaining,proto3" json:"remaining,omitempty"`
 	// backup of the cluster's state: describes the newest state that another cluster has recently written to the target.
-	OtherWriter   string   `protobuf:"bytes,19,opt,name=other_writer,json=otherWriter,proto3" json:"other_writer,omitempty"`
-	Tags          []string `protobuf:"bytes,20,rep,name=tags,proto3" json:"tags,omitempty"` // in the list that answers a TargetQuery: those of the snapshot
+	OtherWriter string   `protobuf:"bytes,19,opt,name=other_writer,json=otherWriter,proto3" json:"other_writer,omitempty"`
+	Tags        []string `protobuf:"bytes,20,rep,name=tags,proto3" json:"tags,omitempty"` // in the list that answers a TargetQuery: those of the snapshot
+	// backup: `size` without the holes of sparse files; 0: unknown.
+	Allocated     uint64            `protobuf:"varint,21,opt,name=allocated,proto3" json:"allocated,omitempty"`
+	Damage        *RepositoryDamage `protobuf:"bytes,22,opt,name=damage,proto3" json:"damage,omitempty"` // backup: unset if none was found
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupWork) Reset() {
 	*x = BackupWork{}
-	mi := &file_engine_api_backup_proto_msgTypes[8]
+	mi := &file_engine_api_backup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1197,7 @@ func (x *BackupWork) String() string {
 func (*BackupWork) ProtoMessage() {}
 
 func (x *BackupWork) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[8]
+	mi := &file_engine_api_backup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1210,7 @@ func (x *BackupWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupWork.ProtoReflect.Descriptor instead.
 func (*BackupWork) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BackupWork) GetSubject() string {
@@ -1122,6 +1353,20 @@ func (x *BackupWork) GetTags() []string {
 	return nil
 }
 
+func (x *BackupWork) GetAllocated() uint64 {
+	if x != nil {
+		return x.Allocated
+	}
+	return 0
+}
+
+func (x *BackupWork) GetDamage() *RepositoryDamage {
+	if x != nil {
+		return x.Damage
+	}
+	return nil
+}
+
 // ChangeBackups stores and deletes rows, all or none. It is refused unless each row's epoch is that of the stored one;
 // 0: there is none.
 type ChangeBackups struct {
@@ -1137,7 +1382,7 @@ type ChangeBackups struct {
 
 func (x *ChangeBackups) Reset() {
 	*x = ChangeBackups{}
-	mi := &file_engine_api_backup_proto_msgTypes[9]
+	mi := &file_engine_api_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1149,7 +1394,7 @@ func (x *ChangeBackups) String() string {
 func (*ChangeBackups) ProtoMessage() {}
 
 func (x *ChangeBackups) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[9]
+	mi := &file_engine_api_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1162,7 +1407,7 @@ func (x *ChangeBackups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBackups.ProtoReflect.Descriptor instead.
 func (*ChangeBackups) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangeBackups) GetPut() []*Backup {
@@ -1210,7 +1455,7 @@ type RemoveBackupTarget struct {
 
 func (x *RemoveBackupTarget) Reset() {
 	*x = RemoveBackupTarget{}
-	mi := &file_engine_api_backup_proto_msgTypes[10]
+	mi := &file_engine_api_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1222,7 +1467,7 @@ func (x *RemoveBackupTarget) String() string {
 func (*RemoveBackupTarget) ProtoMessage() {}
 
 func (x *RemoveBackupTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[10]
+	mi := &file_engine_api_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1235,7 +1480,7 @@ func (x *RemoveBackupTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBackupTarget.ProtoReflect.Descriptor instead.
 func (*RemoveBackupTarget) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RemoveBackupTarget) GetName() string {
@@ -1255,7 +1500,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_engine_api_backup_proto_msgTypes[11]
+	mi := &file_engine_api_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1267,7 +1512,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[11]
+	mi := &file_engine_api_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1280,7 +1525,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BackupReport) GetWork() []*BackupWork {
@@ -1299,7 +1544,7 @@ type BackupQuery struct {
 
 func (x *BackupQuery) Reset() {
 	*x = BackupQuery{}
-	mi := &file_engine_api_backup_proto_msgTypes[12]
+	mi := &file_engine_api_backup_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1311,7 +1556,7 @@ func (x *BackupQuery) String() string {
 func (*BackupQuery) ProtoMessage() {}
 
 func (x *BackupQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[12]
+	mi := &file_engine_api_backup_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1324,7 +1569,7 @@ func (x *BackupQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupQuery.ProtoReflect.Descriptor instead.
 func (*BackupQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{15}
 }
 
 // TargetQuery has a node test a target. It is answered when that is done.
@@ -1339,7 +1584,7 @@ type TargetQuery struct {
 
 func (x *TargetQuery) Reset() {
 	*x = TargetQuery{}
-	mi := &file_engine_api_backup_proto_msgTypes[13]
+	mi := &file_engine_api_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1596,7 @@ func (x *TargetQuery) String() string {
 func (*TargetQuery) ProtoMessage() {}
 
 func (x *TargetQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[13]
+	mi := &file_engine_api_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1609,7 @@ func (x *TargetQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TargetQuery.ProtoReflect.Descriptor instead.
 func (*TargetQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TargetQuery) GetRepository() *BackupRepository {
@@ -1414,7 +1659,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_engine_api_backup_proto_msgTypes[14]
+	mi := &file_engine_api_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1426,7 +1671,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[14]
+	mi := &file_engine_api_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1439,7 +1684,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BackupStatus) GetSubject() string {
@@ -1554,7 +1799,7 @@ type PutBackupTargetRequest struct {
 
 func (x *PutBackupTargetRequest) Reset() {
 	*x = PutBackupTargetRequest{}
-	mi := &file_engine_api_backup_proto_msgTypes[15]
+	mi := &file_engine_api_backup_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1811,7 @@ func (x *PutBackupTargetRequest) String() string {
 func (*PutBackupTargetRequest) ProtoMessage() {}
 
 func (x *PutBackupTargetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[15]
+	mi := &file_engine_api_backup_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1824,7 @@ func (x *PutBackupTargetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBackupTargetRequest.ProtoReflect.Descriptor instead.
 func (*PutBackupTargetRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PutBackupTargetRequest) GetName() string {
@@ -1635,7 +1880,7 @@ type PutBackupTargetResponse struct {
 
 func (x *PutBackupTargetResponse) Reset() {
 	*x = PutBackupTargetResponse{}
-	mi := &file_engine_api_backup_proto_msgTypes[16]
+	mi := &file_engine_api_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1647,7 +1892,7 @@ func (x *PutBackupTargetResponse) String() string {
 func (*PutBackupTargetResponse) ProtoMessage() {}
 
 func (x *PutBackupTargetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[16]
+	mi := &file_engine_api_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1660,7 +1905,7 @@ func (x *PutBackupTargetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBackupTargetResponse.ProtoReflect.Descriptor instead.
 func (*PutBackupTargetResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PutBackupTargetResponse) GetTarget() *BackupTarget {
@@ -1692,7 +1937,7 @@ type ListBackupTargetsRequest struct {
 
 func (x *ListBackupTargetsRequest) Reset() {
 	*x = ListBackupTargetsRequest{}
-	mi := &file_engine_api_backup_proto_msgTypes[17]
+	mi := &file_engine_api_backup_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1704,7 +1949,7 @@ func (x *ListBackupTargetsRequest) String() string {
 func (*ListBackupTargetsRequest) ProtoMessage() {}
 
 func (x *ListBackupTargetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[17]
+	mi := &file_engine_api_backup_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1717,7 +1962,7 @@ func (x *ListBackupTargetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupTargetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupTargetsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{20}
 }
 
 type ListBackupTargetsResponse struct {
@@ -1729,7 +1974,7 @@ type ListBackupTargetsResponse struct {
 
 func (x *ListBackupTargetsResponse) Reset() {
 	*x = ListBackupTargetsResponse{}
-	mi := &file_engine_api_backup_proto_msgTypes[18]
+	mi := &file_engine_api_backup_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1741,7 +1986,7 @@ func (x *ListBackupTargetsResponse) String() string {
 func (*ListBackupTargetsResponse) ProtoMessage() {}
 
 func (x *ListBackupTargetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[18]
+	mi := &file_engine_api_backup_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1754,7 +1999,7 @@ func (x *ListBackupTargetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupTargetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupTargetsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListBackupTargetsResponse) GetTargets() []*BackupTarget {
@@ -1773,7 +2018,7 @@ type DeleteBackupTargetRequest struct {
 
 func (x *DeleteBackupTargetRequest) Reset() {
 	*x = DeleteBackupTargetRequest{}
-	mi := &file_engine_api_backup_proto_msgTypes[19]
+	mi := &file_engine_api_backup_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +2030,7 @@ func (x *DeleteBackupTargetRequest) String() string {
 func (*DeleteBackupTargetRequest) ProtoMessage() {}
 
 func (x *DeleteBackupTargetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[19]
+	mi := &file_engine_api_backup_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +2043,7 @@ func (x *DeleteBackupTargetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBackupTargetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBackupTargetRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DeleteBackupTargetRequest) GetName() string {
@@ -1816,7 +2061,7 @@ type DeleteBackupTargetResponse struct {
 
 func (x *DeleteBackupTargetResponse) Reset() {
 	*x = DeleteBackupTargetResponse{}
-	mi := &file_engine_api_backup_proto_msgTypes[20]
+	mi := &file_engine_api_backup_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +2073,7 @@ func (x *DeleteBackupTargetResponse) String() string {
 func (*DeleteBackupTargetResponse) ProtoMessage() {}
 
 func (x *DeleteBackupTargetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[20]
+	mi := &file_engine_api_backup_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +2086,7 @@ func (x *DeleteBackupTargetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBackupTargetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBackupTargetResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{23}
 }
 
 type GetRecoveryKeyRequest struct {
@@ -1853,7 +2098,7 @@ type GetRecoveryKeyRequest struct {
 
 func (x *GetRecoveryKeyRequest) Reset() {
 	*x = GetRecoveryKeyRequest{}
-	mi := &file_engine_api_backup_proto_msgTypes[21]
+	mi := &file_engine_api_backup_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +2110,7 @@ func (x *GetRecoveryKeyRequest) String() string {
 func (*GetRecoveryKeyRequest) ProtoMessage() {}
 
 func (x *GetRecoveryKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[21]
+	mi := &file_engine_api_backup_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +2123,7 @@ func (x *GetRecoveryKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecoveryKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetRecoveryKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetRecoveryKeyRequest) GetName() string {
@@ -1898,7 +2143,7 @@ type GetRecoveryKeyResponse struct {
 
 func (x *GetRecoveryKeyResponse) Reset() {
 	*x = GetRecoveryKeyResponse{}
-	mi := &file_engine_api_backup_proto_msgTypes[22]
+	mi := &file_engine_api_backup_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1910,7 +2155,7 @@ func (x *GetRecoveryKeyResponse) String() string {
 func (*GetRecoveryKeyResponse) ProtoMessage() {}
 
 func (x *GetRecoveryKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[22]
+	mi := &file_engine_api_backup_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1923,7 +2168,7 @@ func (x *GetRecoveryKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecoveryKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetRecoveryKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetRecoveryKeyResponse) GetTarget() *BackupTarget {
@@ -1950,7 +2195,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_engine_api_backup_proto_msgTypes[23]
+	mi := &file_engine_api_backup_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1962,7 +2207,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[23]
+	mi := &file_engine_api_backup_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1975,7 +2220,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListBackupsRequest) GetStack() string {
@@ -2002,7 +2247,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_engine_api_backup_proto_msgTypes[24]
+	mi := &file_engine_api_backup_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2259,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[24]
+	mi := &file_engine_api_backup_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2272,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListBackupsResponse) GetStatuses() []*BackupStatus {
@@ -2058,7 +2303,7 @@ type RunBackupRequest struct {
 
 func (x *RunBackupRequest) Reset() {
 	*x = RunBackupRequest{}
-	mi := &file_engine_api_backup_proto_msgTypes[25]
+	mi := &file_engine_api_backup_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2070,7 +2315,7 @@ func (x *RunBackupRequest) String() string {
 func (*RunBackupRequest) ProtoMessage() {}
 
 func (x *RunBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[25]
+	mi := &file_engine_api_backup_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2083,7 +2328,7 @@ func (x *RunBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunBackupRequest.ProtoReflect.Descriptor instead.
 func (*RunBackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RunBackupRequest) GetSubject() string {
@@ -2130,7 +2375,7 @@ type RunBackupResponse struct {
 
 func (x *RunBackupResponse) Reset() {
 	*x = RunBackupResponse{}
-	mi := &file_engine_api_backup_proto_msgTypes[26]
+	mi := &file_engine_api_backup_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2387,7 @@ func (x *RunBackupResponse) String() string {
 func (*RunBackupResponse) ProtoMessage() {}
 
 func (x *RunBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[26]
+	mi := &file_engine_api_backup_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2400,7 @@ func (x *RunBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunBackupResponse.ProtoReflect.Descriptor instead.
 func (*RunBackupResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RunBackupResponse) GetRuns() []*BackupRun {
@@ -2174,7 +2419,7 @@ type CancelBackupRequest struct {
 
 func (x *CancelBackupRequest) Reset() {
 	*x = CancelBackupRequest{}
-	mi := &file_engine_api_backup_proto_msgTypes[27]
+	mi := &file_engine_api_backup_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2186,7 +2431,7 @@ func (x *CancelBackupRequest) String() string {
 func (*CancelBackupRequest) ProtoMessage() {}
 
 func (x *CancelBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[27]
+	mi := &file_engine_api_backup_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2199,7 +2444,7 @@ func (x *CancelBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelBackupRequest.ProtoReflect.Descriptor instead.
 func (*CancelBackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CancelBackupRequest) GetSubject() string {
@@ -2218,7 +2463,7 @@ type CancelBackupResponse struct {
 
 func (x *CancelBackupResponse) Reset() {
 	*x = CancelBackupResponse{}
-	mi := &file_engine_api_backup_proto_msgTypes[28]
+	mi := &file_engine_api_backup_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2230,7 +2475,7 @@ func (x *CancelBackupResponse) String() string {
 func (*CancelBackupResponse) ProtoMessage() {}
 
 func (x *CancelBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[28]
+	mi := &file_engine_api_backup_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2243,7 +2488,7 @@ func (x *CancelBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelBackupResponse.ProtoReflect.Descriptor instead.
 func (*CancelBackupResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CancelBackupResponse) GetRuns() []*BackupRun {
@@ -2263,7 +2508,7 @@ type WatchBackupRunRequest struct {
 
 func (x *WatchBackupRunRequest) Reset() {
 	*x = WatchBackupRunRequest{}
-	mi := &file_engine_api_backup_proto_msgTypes[29]
+	mi := &file_engine_api_backup_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2275,7 +2520,7 @@ func (x *WatchBackupRunRequest) String() string {
 func (*WatchBackupRunRequest) ProtoMessage() {}
 
 func (x *WatchBackupRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[29]
+	mi := &file_engine_api_backup_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2288,7 +2533,7 @@ func (x *WatchBackupRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBackupRunRequest.ProtoReflect.Descriptor instead.
 func (*WatchBackupRunRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WatchBackupRunRequest) GetSubject() string {
@@ -2320,7 +2565,7 @@ type BackupRunStatus struct {
 
 func (x *BackupRunStatus) Reset() {
 	*x = BackupRunStatus{}
-	mi := &file_engine_api_backup_proto_msgTypes[30]
+	mi := &file_engine_api_backup_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2332,7 +2577,7 @@ func (x *BackupRunStatus) String() string {
 func (*BackupRunStatus) ProtoMessage() {}
 
 func (x *BackupRunStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[30]
+	mi := &file_engine_api_backup_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2345,7 +2590,7 @@ func (x *BackupRunStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRunStatus.ProtoReflect.Descriptor instead.
 func (*BackupRunStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *BackupRunStatus) GetRun() *BackupRun {
@@ -2395,7 +2640,7 @@ type DeleteBackupsRequest struct {
 
 func (x *DeleteBackupsRequest) Reset() {
 	*x = DeleteBackupsRequest{}
-	mi := &file_engine_api_backup_proto_msgTypes[31]
+	mi := &file_engine_api_backup_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2652,7 @@ func (x *DeleteBackupsRequest) String() string {
 func (*DeleteBackupsRequest) ProtoMessage() {}
 
 func (x *DeleteBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[31]
+	mi := &file_engine_api_backup_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2665,7 @@ func (x *DeleteBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBackupsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DeleteBackupsRequest) GetSubject() string {
@@ -2453,7 +2698,7 @@ type DeleteBackupsResponse struct {
 
 func (x *DeleteBackupsResponse) Reset() {
 	*x = DeleteBackupsResponse{}
-	mi := &file_engine_api_backup_proto_msgTypes[32]
+	mi := &file_engine_api_backup_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2710,7 @@ func (x *DeleteBackupsResponse) String() string {
 func (*DeleteBackupsResponse) ProtoMessage() {}
 
 func (x *DeleteBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_backup_proto_msgTypes[32]
+	mi := &file_engine_api_backup_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2723,7 @@ func (x *DeleteBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBackupsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_backup_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_backup_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DeleteBackupsResponse) GetBackups() []*Backup {
@@ -2522,7 +2767,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x03url\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x03url\x12 \n" +
 	"\bpassword\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\bpassword\x123\n" +
 	"\x06access\x18\x03 \x01(\v2\x15.orch.v1.BackupAccessB\x04\x88\xb5\x18\vR\x06access\x12!\n" +
-	"\tread_only\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\breadOnly\"\x9b\x06\n" +
+	"\tread_only\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\breadOnly\"\xe7\x06\n" +
 	"\x06Backup\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1a\n" +
@@ -2548,19 +2793,26 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x04root\x18\x13 \x01(\v2\x13.orch.v1.FolderModeB\x04\x88\xb5\x18\vR\x04root\x120\n" +
 	"\x05check\x18\x14 \x01(\v2\x14.orch.v1.BackupCheckB\x04\x88\xb5\x18\vR\x05check\x12?\n" +
 	"\n" +
-	"expired_at\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\texpiredAt\"V\n" +
+	"expired_at\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\texpiredAt\x12&\n" +
+	"\tallocated\x18\x16 \x01(\x04B\b\x88\xb5\x18\f\x90\xb5\x18\x01R\tallocated\x12\"\n" +
+	"\acorrupt\x18\x17 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\acorrupt\"\x94\x01\n" +
 	"\n" +
 	"FolderMode\x12\x16\n" +
 	"\x03uid\x18\x01 \x01(\rB\x04\x88\xb5\x18\vR\x03uid\x12\x16\n" +
 	"\x03gid\x18\x02 \x01(\rB\x04\x88\xb5\x18\vR\x03gid\x12\x18\n" +
-	"\x04mode\x18\x03 \x01(\rB\x04\x88\xb5\x18\vR\x04mode\"\xe1\x01\n" +
+	"\x04mode\x18\x03 \x01(\rB\x04\x88\xb5\x18\vR\x04mode\x12<\n" +
+	"\x06xattrs\x18\x04 \x03(\v2\x1a.orch.v1.ExtendedAttributeB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x06xattrs\"Q\n" +
+	"\x11ExtendedAttribute\x12\x1c\n" +
+	"\x04name\x18\x01 \x01(\fB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x04name\x12\x1e\n" +
+	"\x05value\x18\x02 \x01(\fB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x05value\"\x90\x02\n" +
 	"\vBackupCheck\x120\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\x02at\x12\x14\n" +
 	"\x02ok\x18\x02 \x01(\bB\x04\x88\xb5\x18\vR\x02ok\x123\n" +
 	"\x04took\x18\x03 \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\x04took\x12!\n" +
 	"\tnode_name\x18\x04 \x01(\tB\x04\x88\xb5\x18\vR\bnodeName\x12\x16\n" +
 	"\x03job\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x03job\x12\x1a\n" +
-	"\x05error\x18\x06 \x01(\tB\x04\x88\xb5\x18\vR\x05error\"\xb4\a\n" +
+	"\x05error\x18\x06 \x01(\tB\x04\x88\xb5\x18\vR\x05error\x12-\n" +
+	"\rof_repository\x18\a \x01(\bB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fofRepository\"\x83\b\n" +
 	"\tBackupRun\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1a\n" +
@@ -2591,7 +2843,17 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x06reason\x18\x16 \x01(\tB\x04\x88\xb5\x18\vR\x06reason\x12:\n" +
 	"\rreason_phrase\x18\x17 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12;\n" +
 	"\bended_at\x18\x18 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\aendedAt\x12 \n" +
-	"\bfailures\x18\x19 \x01(\rB\x04\x88\xb5\x18\vR\bfailures\"\xbb\x05\n" +
+	"\bfailures\x18\x19 \x01(\rB\x04\x88\xb5\x18\vR\bfailures\x12M\n" +
+	"\x10repository_check\x18\x1a \x01(\v2\x18.orch.v1.RepositoryCheckB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x0frepositoryCheck\"\x91\x01\n" +
+	"\x0fRepositoryCheck\x12\x1c\n" +
+	"\x04part\x18\x01 \x01(\rB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x04part\x12\x1e\n" +
+	"\x05parts\x18\x02 \x01(\rB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x05parts\x12\x1e\n" +
+	"\x05whole\x18\x03 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x05whole\x12 \n" +
+	"\x06broken\x18\x04 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x06broken\"x\n" +
+	"\x10RepositoryDamage\x12\x1e\n" +
+	"\x05found\x18\x01 \x01(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x05found\x12 \n" +
+	"\x06broken\x18\x02 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x06broken\x12\"\n" +
+	"\acorrupt\x18\x03 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\acorrupt\"\xa0\x06\n" +
 	"\n" +
 	"BackupWork\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x16\n" +
@@ -2614,7 +2876,9 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\arefuted\x18\x11 \x01(\bB\x04\x88\xb5\x18\vR\arefuted\x12\"\n" +
 	"\tremaining\x18\x12 \x03(\tB\x04\x88\xb5\x18\vR\tremaining\x12'\n" +
 	"\fother_writer\x18\x13 \x01(\tB\x04\x88\xb5\x18\fR\votherWriter\x12\x18\n" +
-	"\x04tags\x18\x14 \x03(\tB\x04\x88\xb5\x18\fR\x04tags\"\x8f\x02\n" +
+	"\x04tags\x18\x14 \x03(\tB\x04\x88\xb5\x18\fR\x04tags\x12&\n" +
+	"\tallocated\x18\x15 \x01(\x04B\b\x88\xb5\x18\f\x90\xb5\x18\x01R\tallocated\x12;\n" +
+	"\x06damage\x18\x16 \x01(\v2\x19.orch.v1.RepositoryDamageB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x06damage\"\x8f\x02\n" +
 	"\rChangeBackups\x12'\n" +
 	"\x03put\x18\x01 \x03(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vR\x03put\x12-\n" +
 	"\x06delete\x18\x02 \x03(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vR\x06delete\x123\n" +
@@ -2718,7 +2982,7 @@ func file_engine_api_backup_proto_rawDescGZIP() []byte {
 	return file_engine_api_backup_proto_rawDescData
 }
 
-var file_engine_api_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_engine_api_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_engine_api_backup_proto_goTypes = []any{
 	(*BackupTarget)(nil),               // 0: orch.v1.BackupTarget
 	(*BackupSecrets)(nil),              // 1: orch.v1.BackupSecrets
@@ -2726,99 +2990,105 @@ var file_engine_api_backup_proto_goTypes = []any{
 	(*BackupRepository)(nil),           // 3: orch.v1.BackupRepository
 	(*Backup)(nil),                     // 4: orch.v1.Backup
 	(*FolderMode)(nil),                 // 5: orch.v1.FolderMode
-	(*BackupCheck)(nil),                // 6: orch.v1.BackupCheck
-	(*BackupRun)(nil),                  // 7: orch.v1.BackupRun
-	(*BackupWork)(nil),                 // 8: orch.v1.BackupWork
-	(*ChangeBackups)(nil),              // 9: orch.v1.ChangeBackups
-	(*RemoveBackupTarget)(nil),         // 10: orch.v1.RemoveBackupTarget
-	(*BackupReport)(nil),               // 11: orch.v1.BackupReport
-	(*BackupQuery)(nil),                // 12: orch.v1.BackupQuery
-	(*TargetQuery)(nil),                // 13: orch.v1.TargetQuery
-	(*BackupStatus)(nil),               // 14: orch.v1.BackupStatus
-	(*PutBackupTargetRequest)(nil),     // 15: orch.v1.PutBackupTargetRequest
-	(*PutBackupTargetResponse)(nil),    // 16: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsRequest)(nil),   // 17: orch.v1.ListBackupTargetsRequest
-	(*ListBackupTargetsResponse)(nil),  // 18: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetRequest)(nil),  // 19: orch.v1.DeleteBackupTargetRequest
-	(*DeleteBackupTargetResponse)(nil), // 20: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyRequest)(nil),      // 21: orch.v1.GetRecoveryKeyRequest
-	(*GetRecoveryKeyResponse)(nil),     // 22: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsRequest)(nil),         // 23: orch.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),        // 24: orch.v1.ListBackupsResponse
-	(*RunBackupRequest)(nil),           // 25: orch.v1.RunBackupRequest
-	(*RunBackupResponse)(nil),          // 26: orch.v1.RunBackupResponse
-	(*CancelBackupRequest)(nil),        // 27: orch.v1.CancelBackupRequest
-	(*CancelBackupResponse)(nil),       // 28: orch.v1.CancelBackupResponse
-	(*WatchBackupRunRequest)(nil),      // 29: orch.v1.WatchBackupRunRequest
-	(*BackupRunStatus)(nil),            // 30: orch.v1.BackupRunStatus
-	(*DeleteBackupsRequest)(nil),       // 31: orch.v1.DeleteBackupsRequest
-	(*DeleteBackupsResponse)(nil),      // 32: orch.v1.DeleteBackupsResponse
-	nil,                                // 33: orch.v1.BackupAccess.EnvEntry
-	(*durationpb.Duration)(nil),        // 34: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),      // 35: google.protobuf.Timestamp
-	(*BackupSpec)(nil),                 // 36: orch.v1.BackupSpec
-	(*Phrase)(nil),                     // 37: orch.v1.Phrase
-	(*ChangeVolumes)(nil),              // 38: orch.v1.ChangeVolumes
+	(*ExtendedAttribute)(nil),          // 6: orch.v1.ExtendedAttribute
+	(*BackupCheck)(nil),                // 7: orch.v1.BackupCheck
+	(*BackupRun)(nil),                  // 8: orch.v1.BackupRun
+	(*RepositoryCheck)(nil),            // 9: orch.v1.RepositoryCheck
+	(*RepositoryDamage)(nil),           // 10: orch.v1.RepositoryDamage
+	(*BackupWork)(nil),                 // 11: orch.v1.BackupWork
+	(*ChangeBackups)(nil),              // 12: orch.v1.ChangeBackups
+	(*RemoveBackupTarget)(nil),         // 13: orch.v1.RemoveBackupTarget
+	(*BackupReport)(nil),               // 14: orch.v1.BackupReport
+	(*BackupQuery)(nil),                // 15: orch.v1.BackupQuery
+	(*TargetQuery)(nil),                // 16: orch.v1.TargetQuery
+	(*BackupStatus)(nil),               // 17: orch.v1.BackupStatus
+	(*PutBackupTargetRequest)(nil),     // 18: orch.v1.PutBackupTargetRequest
+	(*PutBackupTargetResponse)(nil),    // 19: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsRequest)(nil),   // 20: orch.v1.ListBackupTargetsRequest
+	(*ListBackupTargetsResponse)(nil),  // 21: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetRequest)(nil),  // 22: orch.v1.DeleteBackupTargetRequest
+	(*DeleteBackupTargetResponse)(nil), // 23: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyRequest)(nil),      // 24: orch.v1.GetRecoveryKeyRequest
+	(*GetRecoveryKeyResponse)(nil),     // 25: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsRequest)(nil),         // 26: orch.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),        // 27: orch.v1.ListBackupsResponse
+	(*RunBackupRequest)(nil),           // 28: orch.v1.RunBackupRequest
+	(*RunBackupResponse)(nil),          // 29: orch.v1.RunBackupResponse
+	(*CancelBackupRequest)(nil),        // 30: orch.v1.CancelBackupRequest
+	(*CancelBackupResponse)(nil),       // 31: orch.v1.CancelBackupResponse
+	(*WatchBackupRunRequest)(nil),      // 32: orch.v1.WatchBackupRunRequest
+	(*BackupRunStatus)(nil),            // 33: orch.v1.BackupRunStatus
+	(*DeleteBackupsRequest)(nil),       // 34: orch.v1.DeleteBackupsRequest
+	(*DeleteBackupsResponse)(nil),      // 35: orch.v1.DeleteBackupsResponse
+	nil,                                // 36: orch.v1.BackupAccess.EnvEntry
+	(*durationpb.Duration)(nil),        // 37: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),      // 38: google.protobuf.Timestamp
+	(*BackupSpec)(nil),                 // 39: orch.v1.BackupSpec
+	(*Phrase)(nil),                     // 40: orch.v1.Phrase
+	(*ChangeVolumes)(nil),              // 41: orch.v1.ChangeVolumes
 }
 var file_engine_api_backup_proto_depIdxs = []int32{
-	34, // 0: orch.v1.BackupTarget.cluster_every:type_name -> google.protobuf.Duration
-	35, // 1: orch.v1.BackupTarget.created_at:type_name -> google.protobuf.Timestamp
-	35, // 2: orch.v1.BackupTarget.updated_at:type_name -> google.protobuf.Timestamp
+	37, // 0: orch.v1.BackupTarget.cluster_every:type_name -> google.protobuf.Duration
+	38, // 1: orch.v1.BackupTarget.created_at:type_name -> google.protobuf.Timestamp
+	38, // 2: orch.v1.BackupTarget.updated_at:type_name -> google.protobuf.Timestamp
 	2,  // 3: orch.v1.BackupSecrets.access:type_name -> orch.v1.BackupAccess
-	33, // 4: orch.v1.BackupAccess.env:type_name -> orch.v1.BackupAccess.EnvEntry
+	36, // 4: orch.v1.BackupAccess.env:type_name -> orch.v1.BackupAccess.EnvEntry
 	2,  // 5: orch.v1.BackupRepository.access:type_name -> orch.v1.BackupAccess
-	35, // 6: orch.v1.Backup.taken_at:type_name -> google.protobuf.Timestamp
-	36, // 7: orch.v1.Backup.spec:type_name -> orch.v1.BackupSpec
-	34, // 8: orch.v1.Backup.took:type_name -> google.protobuf.Duration
-	34, // 9: orch.v1.Backup.paused:type_name -> google.protobuf.Duration
+	38, // 6: orch.v1.Backup.taken_at:type_name -> google.protobuf.Timestamp
+	39, // 7: orch.v1.Backup.spec:type_name -> orch.v1.BackupSpec
+	37, // 8: orch.v1.Backup.took:type_name -> google.protobuf.Duration
+	37, // 9: orch.v1.Backup.paused:type_name -> google.protobuf.Duration
 	5,  // 10: orch.v1.Backup.root:type_name -> orch.v1.FolderMode
-	6,  // 11: orch.v1.Backup.check:type_name -> orch.v1.BackupCheck
-	35, // 12: orch.v1.Backup.expired_at:type_name -> google.protobuf.Timestamp
-	35, // 13: orch.v1.BackupCheck.at:type_name -> google.protobuf.Timestamp
-	34, // 14: orch.v1.BackupCheck.took:type_name -> google.protobuf.Duration
-	35, // 15: orch.v1.BackupRun.created_at:type_name -> google.protobuf.Timestamp
-	35, // 16: orch.v1.BackupRun.deadline:type_name -> google.protobuf.Timestamp
-	36, // 17: orch.v1.BackupRun.spec:type_name -> orch.v1.BackupSpec
-	4,  // 18: orch.v1.BackupRun.backup:type_name -> orch.v1.Backup
-	8,  // 19: orch.v1.BackupRun.work:type_name -> orch.v1.BackupWork
-	37, // 20: orch.v1.BackupRun.reason_phrase:type_name -> orch.v1.Phrase
-	35, // 21: orch.v1.BackupRun.ended_at:type_name -> google.protobuf.Timestamp
-	35, // 22: orch.v1.BackupWork.taken_at:type_name -> google.protobuf.Timestamp
-	34, // 23: orch.v1.BackupWork.took:type_name -> google.protobuf.Duration
-	34, // 24: orch.v1.BackupWork.paused:type_name -> google.protobuf.Duration
-	5,  // 25: orch.v1.BackupWork.root:type_name -> orch.v1.FolderMode
-	4,  // 26: orch.v1.ChangeBackups.put:type_name -> orch.v1.Backup
-	4,  // 27: orch.v1.ChangeBackups.delete:type_name -> orch.v1.Backup
-	7,  // 28: orch.v1.ChangeBackups.put_runs:type_name -> orch.v1.BackupRun
-	7,  // 29: orch.v1.ChangeBackups.delete_runs:type_name -> orch.v1.BackupRun
-	38, // 30: orch.v1.ChangeBackups.volumes:type_name -> orch.v1.ChangeVolumes
-	8,  // 31: orch.v1.BackupReport.work:type_name -> orch.v1.BackupWork
-	3,  // 32: orch.v1.TargetQuery.repository:type_name -> orch.v1.BackupRepository
-	36, // 33: orch.v1.BackupStatus.spec:type_name -> orch.v1.BackupSpec
-	4,  // 34: orch.v1.BackupStatus.last:type_name -> orch.v1.Backup
-	4,  // 35: orch.v1.BackupStatus.verified:type_name -> orch.v1.Backup
-	35, // 36: orch.v1.BackupStatus.next_at:type_name -> google.protobuf.Timestamp
-	35, // 37: orch.v1.BackupStatus.late_at:type_name -> google.protobuf.Timestamp
-	7,  // 38: orch.v1.BackupStatus.runs:type_name -> orch.v1.BackupRun
-	1,  // 39: orch.v1.PutBackupTargetRequest.secrets:type_name -> orch.v1.BackupSecrets
-	34, // 40: orch.v1.PutBackupTargetRequest.cluster_every:type_name -> google.protobuf.Duration
-	0,  // 41: orch.v1.PutBackupTargetResponse.target:type_name -> orch.v1.BackupTarget
-	0,  // 42: orch.v1.ListBackupTargetsResponse.targets:type_name -> orch.v1.BackupTarget
-	0,  // 43: orch.v1.GetRecoveryKeyResponse.target:type_name -> orch.v1.BackupTarget
-	1,  // 44: orch.v1.GetRecoveryKeyResponse.secrets:type_name -> orch.v1.BackupSecrets
-	14, // 45: orch.v1.ListBackupsResponse.statuses:type_name -> orch.v1.BackupStatus
-	4,  // 46: orch.v1.ListBackupsResponse.backups:type_name -> orch.v1.Backup
-	7,  // 47: orch.v1.RunBackupResponse.runs:type_name -> orch.v1.BackupRun
-	7,  // 48: orch.v1.CancelBackupResponse.runs:type_name -> orch.v1.BackupRun
-	7,  // 49: orch.v1.BackupRunStatus.run:type_name -> orch.v1.BackupRun
-	8,  // 50: orch.v1.BackupRunStatus.progress:type_name -> orch.v1.BackupWork
-	4,  // 51: orch.v1.BackupRunStatus.backup:type_name -> orch.v1.Backup
-	4,  // 52: orch.v1.DeleteBackupsResponse.backups:type_name -> orch.v1.Backup
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	7,  // 11: orch.v1.Backup.check:type_name -> orch.v1.BackupCheck
+	38, // 12: orch.v1.Backup.expired_at:type_name -> google.protobuf.Timestamp
+	6,  // 13: orch.v1.FolderMode.xattrs:type_name -> orch.v1.ExtendedAttribute
+	38, // 14: orch.v1.BackupCheck.at:type_name -> google.protobuf.Timestamp
+	37, // 15: orch.v1.BackupCheck.took:type_name -> google.protobuf.Duration
+	38, // 16: orch.v1.BackupRun.created_at:type_name -> google.protobuf.Timestamp
+	38, // 17: orch.v1.BackupRun.deadline:type_name -> google.protobuf.Timestamp
+	39, // 18: orch.v1.BackupRun.spec:type_name -> orch.v1.BackupSpec
+	4,  // 19: orch.v1.BackupRun.backup:type_name -> orch.v1.Backup
+	11, // 20: orch.v1.BackupRun.work:type_name -> orch.v1.BackupWork
+	40, // 21: orch.v1.BackupRun.reason_phrase:type_name -> orch.v1.Phrase
+	38, // 22: orch.v1.BackupRun.ended_at:type_name -> google.protobuf.Timestamp
+	9,  // 23: orch.v1.BackupRun.repository_check:type_name -> orch.v1.RepositoryCheck
+	38, // 24: orch.v1.BackupWork.taken_at:type_name -> google.protobuf.Timestamp
+	37, // 25: orch.v1.BackupWork.took:type_name -> google.protobuf.Duration
+	37, // 26: orch.v1.BackupWork.paused:type_name -> google.protobuf.Duration
+	5,  // 27: orch.v1.BackupWork.root:type_name -> orch.v1.FolderMode
+	10, // 28: orch.v1.BackupWork.damage:type_name -> orch.v1.RepositoryDamage
+	4,  // 29: orch.v1.ChangeBackups.put:type_name -> orch.v1.Backup
+	4,  // 30: orch.v1.ChangeBackups.delete:type_name -> orch.v1.Backup
+	8,  // 31: orch.v1.ChangeBackups.put_runs:type_name -> orch.v1.BackupRun
+	8,  // 32: orch.v1.ChangeBackups.delete_runs:type_name -> orch.v1.BackupRun
+	41, // 33: orch.v1.ChangeBackups.volumes:type_name -> orch.v1.ChangeVolumes
+	11, // 34: orch.v1.BackupReport.work:type_name -> orch.v1.BackupWork
+	3,  // 35: orch.v1.TargetQuery.repository:type_name -> orch.v1.BackupRepository
+	39, // 36: orch.v1.BackupStatus.spec:type_name -> orch.v1.BackupSpec
+	4,  // 37: orch.v1.BackupStatus.last:type_name -> orch.v1.Backup
+	4,  // 38: orch.v1.BackupStatus.verified:type_name -> orch.v1.Backup
+	38, // 39: orch.v1.BackupStatus.next_at:type_name -> google.protobuf.Timestamp
+	38, // 40: orch.v1.BackupStatus.late_at:type_name -> google.protobuf.Timestamp
+	8,  // 41: orch.v1.BackupStatus.runs:type_name -> orch.v1.BackupRun
+	1,  // 42: orch.v1.PutBackupTargetRequest.secrets:type_name -> orch.v1.BackupSecrets
+	37, // 43: orch.v1.PutBackupTargetRequest.cluster_every:type_name -> google.protobuf.Duration
+	0,  // 44: orch.v1.PutBackupTargetResponse.target:type_name -> orch.v1.BackupTarget
+	0,  // 45: orch.v1.ListBackupTargetsResponse.targets:type_name -> orch.v1.BackupTarget
+	0,  // 46: orch.v1.GetRecoveryKeyResponse.target:type_name -> orch.v1.BackupTarget
+	1,  // 47: orch.v1.GetRecoveryKeyResponse.secrets:type_name -> orch.v1.BackupSecrets
+	17, // 48: orch.v1.ListBackupsResponse.statuses:type_name -> orch.v1.BackupStatus
+	4,  // 49: orch.v1.ListBackupsResponse.backups:type_name -> orch.v1.Backup
+	8,  // 50: orch.v1.RunBackupResponse.runs:type_name -> orch.v1.BackupRun
+	8,  // 51: orch.v1.CancelBackupResponse.runs:type_name -> orch.v1.BackupRun
+	8,  // 52: orch.v1.BackupRunStatus.run:type_name -> orch.v1.BackupRun
+	11, // 53: orch.v1.BackupRunStatus.progress:type_name -> orch.v1.BackupWork
+	4,  // 54: orch.v1.BackupRunStatus.backup:type_name -> orch.v1.Backup
+	4,  // 55: orch.v1.DeleteBackupsResponse.backups:type_name -> orch.v1.Backup
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_backup_proto_init() }
@@ -2836,7 +3106,7 @@ func file_engine_api_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_backup_proto_rawDesc), len(file_engine_api_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
