@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -68,15 +67,18 @@ func (f *fleet) mine() []string {
 
 func (f *fleet) home(name string) string { return filepath.Join(f.dir, name) }
 
-// host assigns an address to a host.
+// host assigns an address to a host. Its port stays bound until the test ends, so that the kernel gives it to nobody
+// else while the daemon doesn't run. With SO_REUSEADDR, a socket that doesn't listen lets the daemon do so; socket(7).
 func (f *fleet) host(name string) string {
 	f.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		f.Fatal(err)
-	}
-	defer l.Close()
-	f.address[name] = l.Addr().String()
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	e2e.Must(f.T, err)
+	f.Cleanup(func() { syscall.Close(fd) })
+	e2e.Must(f.T, syscall.Bind(fd, &syscall.SockaddrInet4{}))
+	e2e.Must(f.T, syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
+	bound, err := syscall.Getsockname(fd)
+	e2e.Must(f.T, err)
+	f.address[name] = fmt.Sprint("127.0.0.1:", bound.(*syscall.SockaddrInet4).Port)
 	return f.address[name]
 }
 

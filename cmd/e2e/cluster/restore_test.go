@@ -26,6 +26,10 @@ func TestRestoreFromATarget(t *testing.T) {
     update = rollout(monitor = "0s"))])`), 0o600))
 		f.on("old", "run", "play.star")
 	}
+	f.eventually("the database has written", func() bool {
+		_, err := f.try("old", "exec", "shop/db", "sh", "-c", `test -s "$ORCH_MOUNT_DATA/starts"`)
+		return err == nil
+	})
 	f.on("old", "backup", "run", "shop/data")
 	f.on("old", "cluster", "leave", "--force", "--yes")
 	e2e.Must(t, os.Rename(path("target"), path("copy")))

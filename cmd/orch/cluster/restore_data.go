@@ -21,6 +21,9 @@ import (
 // convergeTimeout is how long a restore waits for stacks whose data is back.
 const convergeTimeout = 5 * time.Minute
 
+// reportTimeout is how long it waits for the new nodes to report what they can do.
+const reportTimeout = time.Minute
+
 // recovery brings the data of a restored cluster back. The rows show what is left to do, so it has no state of its own
 // that a second run would miss.
 type recovery struct {
@@ -93,11 +96,17 @@ func (r *recovery) await(ctx context.Context, timeout time.Duration, is func() b
 	return err
 }
 
-// awaitNodes waits until the new nodes are up, since only those can take volumes.
+// awaitNodes waits until the new nodes can take volumes. On a busy host, a node is up before it has reported its
+// runtimes and its restic, and a recovery would be refused for the lack of them.
 func (r *recovery) awaitNodes(ctx context.Context) error {
-	return r.await(ctx, clients.StartTimeout, func() bool {
+	return r.await(ctx, reportTimeout, func() bool {
+		if r.findBackups(ctx) != nil {
+			return false
+		}
+		needsRestic := slices.ContainsFunc(r.volumes, func(v *api.VolumeStatus) bool { return r.backedUp[v.Id] })
 		return !slices.ContainsFunc(r.nodes, func(n *api.Node) bool {
-			return r.record.Node(n.Id) == nil && n.Status != api.NodeUp
+			return r.record.Node(n.Id) == nil &&
+				(n.Status != api.NodeUp || len(n.Facts.GetRuntimes()) == 0 || needsRestic && n.Facts.GetRestic() == "")
 		})
 	})
 }
@@ -126,8 +135,8 @@ func (r *recovery) isGone(id string) bool {
 	return former != nil && (r.replacesAll || former.Name == r.host || len(r.record.Nodes) == 1)
 }
 
-// recoverVolumes starts to recover all volumes of nodes that are gone, and then follows each operation.
-func (r *recovery) recoverVolumes(ctx context.Context) error {
+// findBackups notes which volumes have a backup.
+func (r *recovery) findBackups(ctx context.Context) error {
 	backups, err := r.client.ListBackups(ctx, connect.NewRequest(&api.ListBackupsRequest{}))
 	if err != nil {
 		return err
@@ -135,6 +144,14 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 	r.backedUp = map[string]bool{}
 	for _, s := range backups.Msg.Statuses {
 		r.backedUp[s.Subject] = r.backedUp[s.Subject] || s.Last != nil
+	}
+	return nil
+}
+
+// recoverVolumes starts to recover all volumes of nodes that are gone, and then follows each operation.
+func (r *recovery) recoverVolumes(ctx context.Context) error {
+	if err := r.findBackups(ctx); err != nil {
+		return err
 	}
 	tried, followed := map[string]bool{}, map[string]bool{} // by the key of a row, and by the id of an operation
 	isLost := func(v *api.VolumeStatus) bool {
