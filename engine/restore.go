@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -34,6 +35,7 @@ type Restoration struct {
 	Node, Address string
 	Source        string   // as in datadir.Restored
 	Hosts         []string // likewise
+	Rehearsal     bool     // as in api.Lineage
 }
 
 // Restore turns a data directory into that of the only engine of a backup's cluster. The cluster's other engines are
@@ -43,15 +45,20 @@ func Restore(f *datadir.Folder, from io.Reader, r Restoration) error {
 	if err != nil {
 		return err
 	}
+	if s.View().IsRehearsal() && !r.Rehearsal {
+		return errors.New("this is the backup of a rehearsal: restore one of the real cluster")
+	}
 	if err := beginRestore(f, recordOf(h, s.View(), r)); err != nil {
 		return err
 	}
 	return restore(f, h, s.View(), r, nil)
 }
 
-// RestoreFromTarget is like Restore for the newest backup on a target that isn't newer than a time, which may be zero.
-// The images come back, too. From then on, the cluster reaches the target as the key file does.
-func RestoreFromTarget(ctx context.Context, f *datadir.Folder, from restic.KeyFile, at time.Time, r Restoration) error {
+// RestoreFromTarget is like Restore for a backup of the key file's cluster on a target; at and id are as in
+// cluster.Wanted. The images come back, too. From then on, the cluster reaches the target as the key file does.
+func RestoreFromTarget(
+	ctx context.Context, f *datadir.Folder, from restic.KeyFile, at time.Time, id string, r Restoration,
+) error {
 	location, err := restic.ParseURL(from.URL)
 	if err == nil {
 		err = location.Check(from.Access)
@@ -61,7 +68,10 @@ func RestoreFromTarget(ctx context.Context, f *datadir.Folder, from restic.KeyFi
 	}
 	work := filepath.Join(f.Dir, datadir.BackupCache, "restore")
 	defer os.RemoveAll(filepath.Dir(work))
-	folder, err := cluster.Fetch(ctx, from.Repository(api.RepositoryPath(api.ClusterSubject)), at, work)
+	repo := from.Repository(api.RepositoryPath(api.ClusterSubject))
+	repo.ReadOnly = r.Rehearsal
+	wanted := cluster.Wanted{ClusterID: from.ClusterID, Cluster: from.Cluster, At: at, Backup: id}
+	folder, err := cluster.Fetch(ctx, repo, wanted, work)
 	if err != nil {
 		return err
 	}
@@ -84,6 +94,9 @@ func RestoreFromTarget(ctx context.Context, f *datadir.Folder, from restic.KeyFi
 	}
 	return restore(f, h, s.View(), r, &api.Command{Kind: &api.Command_PutBackupTarget{PutBackupTarget: t}})
 }
+
+// IsChoice reports whether an error of RestoreFromTarget lists backups, one of which the operator has to name.
+func IsChoice(err error) bool { return errors.As(err, new(cluster.ChoiceError)) }
 
 // targetAt returns the row of a key file's target, with the URL and the credentials of the file.
 func targetAt(h backup.Header, v state.View, from restic.KeyFile) (*api.BackupTarget, error) {
@@ -108,11 +121,15 @@ func targetAt(h backup.Header, v state.View, from restic.KeyFile) (*api.BackupTa
 
 // isReplaced reports whether the restore removes a node of the backup.
 func (r Restoration) isReplaced(n *api.Node) bool {
-	return len(r.Hosts) > 0 || n.Role == string(ca.Engine) || n.Name == r.Node
+	return len(r.Hosts) > 0 || r.Rehearsal || n.Role == string(ca.Engine) || n.Name == r.Node
 }
 
 func recordOf(h backup.Header, v state.View, r Restoration) *datadir.Restored {
 	record := &datadir.Restored{Source: r.Source, TakenAt: h.CreatedAt, At: time.Now().UTC(), Hosts: r.Hosts}
+	record.Rehearsal = r.Rehearsal
+	if l := v.Cluster().GetLineage(); l != nil {
+		record.Earlier = l.StartedAt.AsTime()
+	}
 	for _, n := range v.Nodes() {
 		former := datadir.FormerNode{
 			ID: n.Id, Name: n.Name, Removed: r.isReplaced(n), Availability: n.Availability, Labels: n.Labels,
@@ -169,7 +186,9 @@ func restore(f *datadir.Folder, h backup.Header, v state.View, r Restoration, al
 	if former := v.NodeNamed(r.Node); former != nil {
 		self.Labels, self.Availability = former.Labels, former.Availability
 	}
-	var commands []*api.Command
+	lineage := cluster.NewLineage(v, rand.Text(), time.Now())
+	lineage.Rehearsal = r.Rehearsal
+	commands := []*api.Command{{Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Lineage: lineage}}}}
 	if also != nil {
 		commands = append(commands, also)
 	}

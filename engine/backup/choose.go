@@ -19,22 +19,25 @@ type choice struct {
 }
 
 // choose resolves a request. It never guesses between the copies of a volume.
-func choose(v state.View, r *api.RestoreVolumeRequest) (c choice, err error) {
+func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (c choice, err error) {
 	switch c.node = cmp.Or(v.NodeNamed(r.Node), v.Node(r.Node)); {
 	case r.Recover && r.As != "", r.Backup != "" && r.At != nil:
 		return c, refuse(state.Invalid, "a recovery takes no --as, and --at can't be combined with --backup")
 	case r.Volume == api.ClusterSubject:
 		return c, refuse(state.Invalid, "the cluster's state isn't a volume: `orch cluster restore` restores it")
-	case len(Usable(v, r.Volume)) == 0:
+	case len(Usable(v, r.Volume)) == 0 && unlisted == nil:
 		return c, refuse(state.NotFound, "there is no backup of volume %q; `orch backup ls` lists the backups",
 			r.Volume)
 	case c.node == nil && r.Node != "":
 		return c, refuse(state.NotFound, "there is no node %q; `orch node ls` lists them", r.Node)
 	}
-	if r.Backup != "" {
-		if c.backup, err = Find(v, r.Volume, r.Backup); err != nil {
-			return c, err
-		}
+	if unlisted != nil {
+		c.backup, err = completed(v, unlisted)
+	} else if r.Backup != "" {
+		c.backup, err = Find(v, r.Volume, r.Backup)
+	}
+	if err != nil {
+		return c, err
 	}
 	own, backups, err := chooseCopy(v, r, c)
 	if err != nil {

@@ -75,6 +75,22 @@ func newestState(v state.View, target string) *api.Backup {
 	return first(Usable(v, api.ClusterSubject), func(b *api.Backup) bool { return b.Target == target })
 }
 
+// OtherWriterAdvice says what to do about an OtherWriter.
+const OtherWriterAdvice = "remove one of them with `orch bootstrap --reset`, or give it another target; " +
+	"to test a restore, use --rehearse"
+
+// OtherWriter returns the problem if the last backup of the state has found another cluster writing to a target, or "".
+func OtherWriter(v state.View, target string) string {
+	last := first(v.BackupRunsOf(api.ClusterSubject), func(r *api.BackupRun) bool {
+		return r.Target == target && r.Outcome == api.OutcomeSucceeded &&
+			(r.Kind == api.RunBackup || r.Kind == api.RunRestore)
+	})
+	if other := last.GetWork().GetOtherWriter(); other != "" {
+		return "another cluster writes to the same target (" + other + ")"
+	}
+	return ""
+}
+
 // Recorded reports whether the wait is over for a backup of the cluster's state that knows what a run has made. If it
 // is over because that has failed, it also returns why.
 func Recorded(v state.View, run *api.BackupRun) (over bool, failure *api.Phrase) {

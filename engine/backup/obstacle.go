@@ -55,6 +55,8 @@ func (t *track) obstacle(v state.View) *obstacle {
 	switch {
 	case t == nil || t.spec == nil:
 		return &obstacle{why: phrase.BackupUndeclared}
+	case v.IsRehearsal():
+		return &obstacle{why: phrase.Rehearsal}
 	case t.isCluster():
 		return nil
 	case v.BackupTarget(t.spec.Target) == nil:

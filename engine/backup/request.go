@@ -206,6 +206,9 @@ func Delete(v state.View, subject string, ids []string, now time.Time) (*api.Cha
 	if err != nil {
 		return nil, err
 	}
+	if v.IsRehearsal() {
+		return nil, (&obstacle{why: phrase.Rehearsal}).refusal("cannot delete backups")
+	}
 	var chosen []*api.Backup
 	if len(ids) == 0 {
 		if s.isCluster() || declared(s.release, subject) != nil {

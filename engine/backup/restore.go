@@ -31,7 +31,14 @@ func (r *Restoration) Changes() *api.ChangeBackups {
 
 // Restore decides a request for a restore or a recovery. A new operation gets the id. Errors are refusals.
 func Restore(v state.View, r *api.RestoreVolumeRequest, id, by string, now time.Time) (*Restoration, error) {
-	c, err := choose(v, r)
+	return RestoreUnlisted(v, r, nil, id, by, now)
+}
+
+// RestoreUnlisted is like Restore, with what a target has for a request that IsUnlisted, or else with nil.
+func RestoreUnlisted(
+	v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup, id, by string, now time.Time,
+) (*Restoration, error) {
+	c, err := choose(v, r, unlisted)
 	if err != nil {
 		return nil, err
 	}
@@ -109,6 +116,9 @@ func writtenUntil(v state.View, row *api.Volume, now time.Time) *timestamppb.Tim
 
 // warningsAbout returns what an operator should know before a row gets the data of a backup.
 func warningsAbout(v state.View, row *api.Volume, b *api.Backup) (all []string) {
+	if v.Backup(b.Subject, b.Id) == nil {
+		all = append(all, unlistedWarning(b))
+	}
 	if b.Check != nil && !b.Check.Ok {
 		instead := "no backup of it is verified"
 		verified := filter(Usable(v, b.Subject), func(o *api.Backup) bool {
@@ -123,7 +133,7 @@ func warningsAbout(v state.View, row *api.Volume, b *api.Backup) (all []string) 
 	}
 	if row.Id == b.Subject && row.Exists && !isOfRow(v, b, row) {
 		all = append(all, fmt.Sprintf("backup %s is of another copy of %s, which was on node %s",
-			b.ShortID(), b.Subject, b.NodeName))
+			b.ShortID(), b.Subject, cmp.Or(b.NodeName, "unknown")))
 	}
 	if b.Runtime != row.Runtime && b.Spec.GetConsistency() != api.ConsistencyDump {
 		all = append(all, fmt.Sprintf("backup %s was made in runtime %s, and %s is in runtime %s: its files keep "+

@@ -127,7 +127,7 @@ func (p *pass) start(s *subject, queued *api.BackupRun) *obstacle {
 
 // startScheduled starts a run of the schedule if nothing is in its way.
 func (p *pass) startScheduled(s *subject, run *api.BackupRun) {
-	if s.rival(run) != nil {
+	if s.rival(run) != nil || p.v.IsRehearsal() {
 		return
 	}
 	if o := s.obstacleOf(p.v, run); o != nil && !o.wakes {

@@ -65,7 +65,10 @@ func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 		st.Target = t.usable[0].Target
 		return st
 	}
-	st.Target, st.NextAt = t.spec.Target, timestamppb.New(later(t.backupDue(v), now))
+	if st.Target = t.spec.Target; v.IsRehearsal() {
+		return st
+	}
+	st.NextAt = timestamppb.New(later(t.backupDue(v), now))
 	lateAt := t.lateAt(v, st.Last)
 	if !lateAt.IsZero() {
 		st.LateAt = timestamppb.New(lateAt)
@@ -94,6 +97,8 @@ func (t *track) judge(v state.View, st *api.BackupStatus, now time.Time) {
 		st.Advice = fmt.Sprintf("fix the cause, then run `orch backup run %s` and `orch backup verify %[1]s`", t.id)
 	case failed:
 		st.State, st.Problem, st.Advice = api.BackupFailing, why, advice
+	case t.isCluster() && OtherWriter(v, t.target) != "":
+		st.State, st.Problem, st.Advice = api.BackupFailing, OtherWriter(v, t.target), OtherWriterAdvice
 	case st.Last == nil:
 		st.State, st.Problem, st.Advice = api.BackupPending, why, advice
 	default:

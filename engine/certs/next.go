@@ -162,7 +162,8 @@ func (p *planner) over(t *timestamppb.Timestamp) bool {
 }
 
 func (p *planner) step(s Step) {
-	if !slices.Contains(p.Steps, s) {
+	isInternal := s.Kind == Create || s.Kind == Sign || s.Kind == Rotate // all others reach a CA or a DNS server
+	if !slices.Contains(p.Steps, s) && (isInternal || !p.view.IsRehearsal()) {
 		p.Steps = append(p.Steps, s)
 	}
 }
@@ -198,6 +199,9 @@ func (p *planner) name(name string, issuers []string) {
 	}
 	if len(c.GetChain()) > 0 && slices.Contains(issuers, c.Issuer) && !p.over(c.RenewsAt) {
 		return
+	}
+	if p.view.IsRehearsal() && !slices.Contains(issuers, api.TLSInternal) {
+		return // it must not count as busy
 	}
 	if p.busy >= atOnce {
 		return // one of the others will change the state when it is done

@@ -34,6 +34,7 @@ type world struct {
 	issuers      []*api.Issuer
 	certificates []*api.Certificate
 	tickets      *api.TicketKeys
+	lineage      *api.Lineage
 }
 
 func (w world) view(t *testing.T) state.View {
@@ -49,7 +50,7 @@ func (w world) view(t *testing.T) state.View {
 		}
 	}
 	apply(&api.Command{Kind: &api.Command_PutCluster{PutCluster: &api.Cluster{
-		Id: "c", Version: cmp.Or(w.set, since),
+		Id: "c", Version: cmp.Or(w.set, since), Lineage: w.lineage,
 	}}})
 	if w.tls != "" {
 		svc := &api.ServiceSpec{Name: "web", Mode: api.ModeReplicated, Task: &api.TaskSpec{Image: "v1"}}
@@ -284,6 +285,21 @@ func TestStatus(t *testing.T) {
 		}
 		if got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestARehearsalAsksNoCA(t *testing.T) {
+	for _, rehearsal := range []bool{false, true} {
+		w := world{
+			tls: api.TLSAcme, set: state.CommandSet, email: "a@b.test", lineage: &api.Lineage{Rehearsal: rehearsal},
+			issuers: []*api.Issuer{{Id: first, Key: []byte{1}, Account: "1"}},
+		}
+		steps := Next(w.view(t), 0, start).Steps
+		for _, kind := range []Kind{Order, Register} {
+			if slices.ContainsFunc(steps, func(s Step) bool { return s.Kind == kind }) == rehearsal {
+				t.Errorf("rehearsal %t: steps %v", rehearsal, steps)
+			}
 		}
 	}
 }

@@ -64,6 +64,8 @@ func status(v state.View, name, source string, now time.Time) *api.CertificateSt
 		}
 	case len(c.GetChain()) > 0 && c.ExpiresAt.AsTime().After(now):
 		s.State = api.CertificateValid
+	case source == api.TLSAcme && v.IsRehearsal():
+		s.Reason = "this cluster is a rehearsal, which orders no certificates"
 	case o == nil:
 		s.Reason = "to be issued by " + CA(from[0])
 	case o.Challenge == api.ChallengeDNS && o.PublishedAt == nil:

@@ -38,6 +38,9 @@ type Asks map[string]time.Time
 // the leader gets its turn within leastPause, at a time of the day that is the same for each leader. So many names are
 // spread, and none is left out if the leader changes often.
 func (a Asks) Next(v state.View, now time.Time) (name string, at time.Time) {
+	if v.IsRehearsal() {
+		return "", time.Time{}
+	}
 	all, directories := Names(v), issuers(state.Defaults(v.RouteSettings()), api.TLSAcme)
 	maps.DeleteFunc(a, func(name string, _ time.Time) bool { return all[name] == "" })
 	for _, n := range slices.Sorted(maps.Keys(all)) {

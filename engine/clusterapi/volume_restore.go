@@ -12,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/backup"
+	"orch/engine/backup/target"
 	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
@@ -23,8 +24,12 @@ import (
 func (s *Server) PlanVolumeRestore(
 	ctx context.Context, r *connect.Request[api.RestoreVolumeRequest],
 ) (*connect.Response[api.VolumeRestore], error) {
+	unlisted, err := s.findUnlisted(ctx, r.Msg)
+	if err != nil {
+		return nil, err
+	}
 	v := s.Store.View()
-	plan, err := backup.Restore(v, r.Msg, "", ca.From(ctx).ID, time.Now())
+	plan, err := backup.RestoreUnlisted(v, r.Msg, unlisted, "", ca.From(ctx).ID, time.Now())
 	if err != nil {
 		return nil, refusedOperation(err)
 	}
@@ -38,9 +43,13 @@ func (s *Server) RestoreVolume(
 	if err := access.MayChange(s.Store.View(), ca.From(ctx), api.StackOfSubject(r.Msg.Volume)); err != nil {
 		return nil, err
 	}
+	unlisted, err := s.findUnlisted(ctx, r.Msg)
+	if err != nil {
+		return nil, err
+	}
 	var out *api.VolumeRestore
-	err := s.proposeOperation(ctx, cmp.Or(r.Msg.As, r.Msg.Volume), func(v state.View) (*api.Command, error) {
-		plan, err := backup.Restore(v, r.Msg, newOperationID(), ca.From(ctx).ID, time.Now())
+	err = s.proposeOperation(ctx, cmp.Or(r.Msg.As, r.Msg.Volume), func(v state.View) (*api.Command, error) {
+		plan, err := backup.RestoreUnlisted(v, r.Msg, unlisted, newOperationID(), ca.From(ctx).ID, time.Now())
 		if err != nil {
 			return nil, refusedOperation(err)
 		}
@@ -59,6 +68,21 @@ func (s *Server) RestoreVolume(
 		return nil, err
 	}
 	return connect.NewResponse(out), nil
+}
+
+// findUnlisted returns the snapshot that a request names if that has no row, or else nil. Only those who may restore it
+// can make the engine run restic.
+func (s *Server) findUnlisted(ctx context.Context, r *api.RestoreVolumeRequest) (*api.Backup, error) {
+	v := s.Store.View()
+	if !backup.IsUnlisted(v, r) || roleOf(v, ca.From(ctx)) == api.RoleView ||
+		s.mayChange(ctx, api.StackOfSubject(r.Volume)) != nil {
+		return nil, nil
+	}
+	b, err := target.Unlisted(ctx, v, s.Key, r.Volume, r.Backup)
+	if err != nil {
+		return nil, connect.NewError(connect.CodeNotFound, err)
+	}
+	return b, nil
 }
 
 // describeRestore returns a restore as clients get it.

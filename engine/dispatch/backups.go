@@ -39,6 +39,9 @@ func (known *sentBackups) update(d *Dispatcher, v state.View, node string, repor
 	return orders
 }
 
+// knowsReadOnly is the command set since which agents obey BackupRepository.read_only.
+const knowsReadOnly = 12
+
 // backupOrder returns all that a node needs for a run. Its password opens no other subject's repository.
 func (d *Dispatcher) backupOrder(v state.View, run *api.BackupRun, t *api.BackupTarget) (*api.BackupOrder, error) {
 	o := &api.BackupOrder{Run: run}
@@ -47,6 +50,10 @@ func (d *Dispatcher) backupOrder(v state.View, run *api.BackupRun, t *api.Backup
 	}
 	if t == nil {
 		return nil, fmt.Errorf("there is no backup target %q; `orch backup target ls` lists them", run.Target)
+	}
+	if t.ReadOnly && v.Node(run.NodeId).GetFacts().GetCommandSet() < knowsReadOnly {
+		return nil, fmt.Errorf("node %q runs an older orch, which would write to the target during a rehearsal: "+
+			"upgrade it", run.NodeName)
 	}
 	var err error
 	if o.Repository, err = d.Repository(t, run.Subject); err != nil {

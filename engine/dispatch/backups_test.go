@@ -153,3 +153,16 @@ func TestOnlyTheWorkThatARunWaitsForIsStored(t *testing.T) {
 }
 
 func (r *rig) workedOn(id string) func() bool { return func() bool { return r.run(id).Worked() } }
+
+func TestAnOlderAgentGetsNoRepositoryInARehearsal(t *testing.T) {
+	r := withTarget(t)
+	r.do(&api.Command{Kind: &api.Command_SetCluster{
+		SetCluster: &api.SetCluster{Lineage: &api.Lineage{Rehearsal: true}},
+	}})
+	a := r.keeper("n1", 11)
+	a.assignments()
+	r.startRun("r", "n1")
+	if o := a.backupOrders()[0]; o.Repository != nil || !strings.Contains(o.Error, "older orch") {
+		t.Errorf("got %v", o)
+	}
+}

@@ -99,7 +99,7 @@ func (w *writer) putBackupTarget(t *api.BackupTarget) error {
 		return refuse(Invalid, "a backup target needs a name, a URL and a key")
 	}
 	t = proto.CloneOf(t)
-	t.CreatedAt, t.UpdatedAt = w.now, w.now
+	t.CreatedAt, t.UpdatedAt, t.ReadOnly = w.now, w.now, w.IsRehearsal()
 	if old := w.BackupTarget(t.Name); old != nil {
 		t.CreatedAt, t.CreatedBy = old.CreatedAt, old.CreatedBy
 	}

@@ -6,6 +6,9 @@ import (
 	"orch/engine/api"
 )
 
+// IsRehearsal reports whether the cluster was restored only as a test, and must leave the real one's world alone.
+func (v View) IsRehearsal() bool { return v.Cluster().GetLineage().GetRehearsal() }
+
 // putCluster creates the cluster, once; afterwards setCluster changes it.
 func (w *writer) putCluster(c *api.Cluster) error {
 	if c.GetId() == "" {
@@ -26,12 +29,14 @@ func (w *writer) setCluster(s *api.SetCluster) error {
 	switch {
 	case old == nil:
 		return refuse(NotFound, "there is no cluster yet")
-	case !guarded && s.GetVersion() == 0:
+	case !guarded && s.GetVersion() == 0 && s.GetLineage() == nil:
 		return refuse(Invalid, "there is nothing to change")
 	case s.GetTrust() != nil && len(s.Trust.GetCurrent().GetCertificate()) == 0:
 		return refuse(Invalid, "a cluster's trust needs a current root")
 	case len(s.GetUnlockKey()) > 0 && s.ClearUnlockKey:
 		return refuse(Invalid, "an unlock key is either set or cleared")
+	case s.GetLineage() != nil && !s.Lineage.Rehearsal && w.IsRehearsal():
+		return refuse(Invalid, "a rehearsal never becomes a real cluster")
 	case guarded && s.Generation != old.Generation:
 		return refuse(Stale, "the cluster's trust or lock has changed meanwhile (generation %d, not %d): look again",
 			old.Generation, s.Generation)
@@ -47,6 +52,14 @@ func (w *writer) setCluster(s *api.SetCluster) error {
 		c.Generation++
 	}
 	c.Version = max(c.Version, s.Version)
+	if s.Lineage != nil {
+		c.Lineage = s.Lineage
+		for _, t := range w.BackupTargets() {
+			t = proto.CloneOf(t)
+			t.ReadOnly = s.Lineage.Rehearsal
+			w.put(backupTargetTable, t)
+		}
+	}
 	if !proto.Equal(c, old) {
 		w.put(clusterTable, c)
 	}

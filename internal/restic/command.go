@@ -39,6 +39,11 @@ func (r Repository) command(ctx context.Context, files *secretFiles, args []stri
 	if r.Password == "" { // restic would take the first line of its input
 		return nil, errors.New("the repository has no password")
 	}
+	if r.ReadOnly {
+		if args, err = onlyReading(args); err != nil {
+			return nil, err
+		}
+	}
 	program, err := lookPath()
 	if err != nil {
 		return nil, err

@@ -76,8 +76,8 @@ func (f KeyFile) Text() []byte {
 	return text
 }
 
-// Write saves the file for its owner alone, and syncs it. It replaces only a file that has the same key.
-func (f KeyFile) Write(path string) error {
+// CheckPath returns an error unless a path is free, or has an earlier version of this file.
+func (f KeyFile) CheckPath(path string) error {
 	old, err := ReadKeyFile(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -85,6 +85,19 @@ func (f KeyFile) Write(path string) error {
 		return fmt.Errorf("%s exists, and is not overwritten: %w", path, err)
 	case old.Key != f.Key:
 		return fmt.Errorf("%s has another recovery key, and is not overwritten", path)
+	case old.ClusterID != "" && old.ClusterID != f.ClusterID:
+		return fmt.Errorf("%s is the key file of another cluster (%s, %s), and is not overwritten",
+			path, old.Cluster, old.ClusterID)
+	case old.Target != "" && old.Target != f.Target && old.URL != f.URL:
+		return fmt.Errorf("%s is the key file of target %q, and is not overwritten", path, old.Target)
+	}
+	return nil
+}
+
+// Write saves the file for its owner alone, and syncs it. It replaces only what CheckPath allows.
+func (f KeyFile) Write(path string) error {
+	if err := f.CheckPath(path); err != nil {
+		return err
 	}
 	if err := atomicfile.WriteFile(path, f.Text(), 0o600); err != nil {
 		return fmt.Errorf("cannot save the recovery key: %w", err)

@@ -48,6 +48,7 @@ type Repository struct {
 	CacheDir      string        // repositories may share it; empty: no cache
 	StallTimeout  time.Duration // how long restic may go without progress; 0: 5 minutes
 	LockTimeout   time.Duration // how long a call waits for a lock that is held; 0: 1 minute
+	ReadOnly      bool          // calls that write fail, and the others take no lock
 }
 
 // Progress counts bytes. Size is 0 if it is unknown.

@@ -25,6 +25,9 @@ type Snapshot struct {
 	Time time.Time `json:"time"`
 	Host string    `json:"hostname"`
 	Tags []string  `json:"tags"`
+
+	Parent string   `json:"parent"` // id; that snapshot may be gone
+	Paths  []string `json:"paths"`
 }
 
 // Snapshots returns all snapshots, oldest first.

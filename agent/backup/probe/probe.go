@@ -81,7 +81,7 @@ func list(ctx context.Context, r restic.Repository) ([]*api.BackupWork, error) {
 	}
 	var all []*api.BackupWork
 	for _, s := range snapshots {
-		all = append(all, &api.BackupWork{Snapshot: s.ID})
+		all = append(all, &api.BackupWork{Snapshot: s.ID, Tags: s.Tags})
 	}
 	return all, err
 }

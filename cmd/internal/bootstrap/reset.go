@@ -57,6 +57,7 @@ func Reset(ctx context.Context, o Options) (*Result, error) {
 		if role == api.RoleEngine && !slices.Contains(result.Left, id) {
 			result.Left = append(result.Left, id)
 		}
+		result.Rehearsal = result.Rehearsal || s.Facts.Restored != nil && s.Facts.Restored.Rehearsal
 		result.Changed++
 		r.mu.Unlock()
 		r.say(Event{Host: s.Name, State: EventDone, Text: "removed"})

@@ -21,12 +21,15 @@ import (
 
 // Restore makes Run bring back the cluster of a backup, instead of founding one.
 type Restore struct {
-	From     string   // the backup, for people
-	Source   string   // as in datadir.Restored
-	Programs []string // that each host needs for it
+	From      string   // the backup, for people
+	Source    string   // as in datadir.Restored
+	Rehearsal bool     // likewise
+	Programs  []string // that each host needs for it
 	// Args are further arguments of `orch host restore`, and Input is its standard input, which has the secrets.
 	Args  []string
 	Input []byte
+	// Choose gets a text that lists backups, such as forks, and returns the id of one.
+	Choose func(list string) (string, error)
 	// Finish is called once all hosts are nodes, with what Options.Connect has returned.
 	Finish func(context.Context, Cluster, *datadir.Restored) error
 }
@@ -53,6 +56,8 @@ func checkRestored(all []*HostState, asked *Restore, record *datadir.Restored) e
 		cluster, node, role := s.Facts.member()
 		switch {
 		case cluster == "":
+		case asked != nil && asked.Rehearsal && (record == nil || !record.Rehearsal || record.Node(node) != nil):
+			return fmt.Errorf("a rehearsal needs spare hosts, but %s is a node of cluster %q", s, s.Facts.clusterName())
 		case record.Node(node) != nil && record.Node(node).Removed:
 			return fmt.Errorf("%s is still a node of the cluster from before the restore: %s", s, giveUp)
 		case asked == nil:
@@ -60,6 +65,9 @@ func checkRestored(all []*HostState, asked *Restore, record *datadir.Restored) e
 			return fmt.Errorf("a restore needs empty hosts, but %s is an engine of cluster %q, whose state may be "+
 				"newer than the backup\n  to keep that cluster, omit --restore; if it has lost its quorum, run "+
 				"`orch cluster recover` on %[1]s\n  to give it up, %[3]s", s, s.Facts.clusterName(), giveUp)
+		case record != nil && record.Rehearsal && !asked.Rehearsal:
+			return errors.New("these hosts run a rehearsal, which never becomes the real cluster: " +
+				"`orch bootstrap --reset` removes it, with --delete-data if they have Docker; --rehearse continues it")
 		case record != nil && record.Source != asked.Source:
 			return fmt.Errorf("a restore needs empty hosts, but these have a cluster that was restored from another "+
 				"backup, of %s: `orch bootstrap --reset` removes it", record.TakenAt.Format(time.RFC3339))
@@ -81,20 +89,24 @@ func (f *Facts) clusterName() string {
 }
 
 // restore makes the host the only engine of the backup's cluster.
-func (h *hostRun) restore(ctx context.Context) error {
+func (h *hostRun) restore(ctx context.Context, chosen ...string) error {
 	in := bytes.NewReader(h.Restore.Input)
 	var names []string
 	for _, s := range h.all {
 		names = append(names, s.Name)
 	}
-	out, err := h.orch(ctx, h.HostState, in, "restore", slices.Concat(h.Restore.Args, []string{
+	out, err := h.orch(ctx, h.HostState, in, "restore", slices.Concat(h.Restore.Args, chosen, []string{
 		"--name", h.Name, "--advertise", h.engineAddress(h.run.Port), "--hosts", strings.Join(names, ","),
 	})...)
-	if err != nil {
-		return err
-	}
 	var result HostRestored
-	if err := json.Unmarshal([]byte(out), &result); err != nil {
+	if err = cmp.Or(err, json.Unmarshal([]byte(out), &result)); result.Choice != "" {
+		id, err := h.Restore.Choose(result.Choice)
+		if err != nil {
+			return err
+		}
+		return h.restore(ctx, "--backup="+id)
+	}
+	if err != nil {
 		return err
 	}
 	h.restored, h.Cluster = result.Restored, result.Cluster // no other host is at work yet
@@ -105,6 +117,7 @@ func (h *hostRun) restore(ctx context.Context) error {
 type HostRestored struct {
 	Cluster  string            `json:"cluster"` // name
 	Restored *datadir.Restored `json:"restored"`
+	Choice   string            `json:"choice,omitempty"` // for Restore.Choose, if the command has failed
 }
 
 // predecessor returns the node of the backup whose place the host takes, or nil.

@@ -17,12 +17,13 @@ import (
 
 // Result is the outcome of Run, Upgrade or Reset.
 type Result struct {
-	Findings []Finding
-	Plans    []HostPlan // in the inventory's order; with DryRun, what would be done
-	Failed   []*Host    // those that aren't nodes as their lines want
-	Changed  int        // number of hosts that were changed
-	Cluster  string     // its name; empty if it could not be created
-	Left     []string   // ids of the clusters that engines have left, after Reset
+	Findings  []Finding
+	Plans     []HostPlan // in the inventory's order; with DryRun, what would be done
+	Failed    []*Host    // those that aren't nodes as their lines want
+	Changed   int        // number of hosts that were changed
+	Cluster   string     // its name; empty if it could not be created
+	Left      []string   // ids of the clusters that engines have left, after Reset
+	Rehearsal bool       // they have left a rehearsal, whose id is that of the real cluster
 }
 
 // HostPlan has the steps for a host.
@@ -348,10 +349,7 @@ func (r *run) execute(
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if err := r.credentials(ctx, good); err != nil {
-		return err
-	}
-	return r.finishRestore(ctx)
+	return errors.Join(r.credentials(ctx, good), r.finishRestore(ctx)) // the data needs no context
 }
 
 // credentials has the caller save an operator's credentials.

@@ -48,11 +48,21 @@ func Create(f *datadir.Folder, cluster, name, address string) error {
 
 // Restore makes the host of a data folder the only engine of the cluster in a backup.
 func Restore(ctx context.Context, f *datadir.Folder, r Restoration) error {
-	host := engine.Restoration{Node: r.Node, Address: r.Address, Source: r.Source, Hosts: r.Hosts}
+	host := engine.Restoration{
+		Node: r.Node, Address: r.Address, Source: r.Source, Hosts: r.Hosts, Rehearsal: r.Rehearsal,
+	}
 	if r.File != nil {
 		return engine.Restore(f, r.File, host)
 	}
-	return engine.RestoreFromTarget(ctx, f, r.Target, r.At, host)
+	for {
+		err := engine.RestoreFromTarget(ctx, f, r.Target, r.At, r.Backup, host)
+		if !engine.IsChoice(err) {
+			return err
+		}
+		if r.Backup, err = r.Choose(err.Error()); err != nil {
+			return err
+		}
+	}
 }
 
 // Recover makes the stopped engine of a data folder the only one of its cluster.

@@ -29,7 +29,7 @@ func RestorePlan(p *api.VolumeRestore) string {
 		}
 		text += fmt.Sprintf("Volume %s on %s gets backup %s%s from %s:\n", v.Id, m.To, b.ShortID(), of, b.Target)
 		text += fmt.Sprintf("  taken   %s (%s ago) on %s, %s\n", b.TakenAt.AsTime().Local().Format(time.DateTime),
-			cli.Ago(b.TakenAt), b.NodeName, bytesize.Format(b.Size))
+			cli.Ago(b.TakenAt), cmp.Or(b.NodeName, "an unknown node"), bytesize.Format(b.Size))
 		text += "  check   " + checkText(b.Check) + "\n  lost    " + RestoreLoss(v) + "\n"
 	}
 	text += RestoreEffect(m)

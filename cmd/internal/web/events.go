@@ -156,7 +156,7 @@ func eventTone(eventType string) tone {
 	_, what, _ := strings.Cut(eventType, ".")
 	switch what {
 	case "failed", "lost", "down", "runtime_down", "damaged", "raised", "refuted", "needs_operator", "missing",
-		"mismatched", "outdated", "split", "stranded", "unreachable":
+		"mismatched", "outdated", "split", "stranded", "unreachable", "other_writer":
 		return bad
 	case "unready", "cut", "rollback", "rolled_back", "paused", "missed", "late", "expiring", "at_risk", "unowned",
 		"wait_signal", "move_waiting", "abandoned":

@@ -70,10 +70,20 @@ other old nodes are removed. The old cluster must be gone, because the restored
 one writes to the same targets, and deletes old backups there. The exit code is
 1 unless all volumes and stacks are back. Run it again to continue.
 
+Only the cluster of the key file is restored. If the target has forks of it,
+orch lists them and asks; with --yes or without a terminal, --backup must name
+one.
+
+--rehearse tests a restore on spare hosts, while the real cluster runs. That
+cluster writes to no target, orders no certificate, sends no webhook and runs no
+scheduled job, but its services can reach whatever the real ones can. It gets
+its own context, and --reset removes it.
+
 Exit code 0: all hosts are nodes. 1: there is no cluster, with the reason. 2:
 some hosts failed, or the arguments or the inventory are invalid.`,
 		Example: "  orch bootstrap hosts.txt --install-docker\n" +
-			"  orch bootstrap hosts.txt --restore offsite --key offsite.key",
+			"  orch bootstrap hosts.txt --restore offsite --key offsite.key\n" +
+			"  orch bootstrap spare.txt --restore offsite --key offsite.key --rehearse",
 		Args: cli.Exactly("an inventory, a file of hosts"),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
@@ -91,6 +101,7 @@ some hosts failed, or the arguments or the inventory are invalid.`,
 	flags.StringVar(&f.backup.from, "restore", "",
 		"restore a cluster from a `backup`: a target's name or URL, with --key, or a file")
 	f.backup.flags(cmd)
+	flags.BoolVar(&f.backup.rehearse, "rehearse", false, "with --restore: only test the restore, on spare hosts")
 	cli.YesFlag(cmd, &f.yes)
 	return cmd
 }
@@ -201,7 +212,7 @@ func (f *bootstrapFlags) run(cmd *cobra.Command, inventory string) error {
 		f.InstallRestic = f.InstallDocker
 	}
 	f.Credentials = f.saveOperator
-	recovered := &recovery{cmd: cmd, json: f.output == "json", replacesAll: true}
+	recovered := &recovery{cmd: cmd, json: f.output == "json", replacesAll: true, started: time.Now()}
 	if err := f.prepareRestore(cmd, p, recovered); err != nil {
 		return err
 	}
@@ -237,7 +248,7 @@ func (f *bootstrapFlags) run(cmd *cobra.Command, inventory string) error {
 	if f.output == "json" {
 		cmd.SetOut(cmd.ErrOrStderr()) // the lines below aren't JSON
 	}
-	if err := removeEndedContexts(cmd, r.Left); err != nil {
+	if err := removeEndedContexts(cmd, r.Left, r.Rehearsal); err != nil {
 		return err
 	}
 	if len(r.Failed) > 0 {
@@ -255,6 +266,10 @@ func (f *bootstrapFlags) prepareRestore(cmd *cobra.Command, p *bootstrapProgress
 		return err
 	}
 	f.Restore = f.backup.forBootstrap()
+	f.Restore.Choose = func(list string) (string, error) {
+		p.stop() // no other host is at work yet
+		return chooseBackup(cmd, list, f.yes)
+	}
 	f.Restore.Finish = func(ctx context.Context, c bootstrap.Cluster, record *datadir.Restored) error {
 		p.stop()
 		return data.run(ctx, c.(bootstrapCluster).client, record)

@@ -3,14 +3,11 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
-	"time"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
-	"orch/cmd/internal/bootstrap"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -50,67 +47,6 @@ func (c bootstrapCluster) UpdateNode(ctx context.Context, u *api.UpdateNodeReque
 
 func (c bootstrapCluster) RemoveNode(ctx context.Context, id string) error {
 	_, err := c.client.DeleteNode(ctx, connect.NewRequest(&api.DeleteNodeRequest{Node: id, Force: true}))
-	return err
-}
-
-// contextWorks reports whether the cluster of a saved context answers.
-func contextWorks(ctx context.Context, name string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	client, err := clients.Dial(ctx, name)
-	if err == nil {
-		_, err = client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
-	}
-	return err == nil
-}
-
-// operatorName returns a name for the operator who runs this command: USER-HOST.
-func operatorName() string {
-	name := os.Getenv("USER")
-	if name == "" {
-		name = "admin"
-	}
-	if host, err := os.Hostname(); err == nil {
-		host, _, _ = strings.Cut(host, ".")
-		name += "-" + strings.ToLower(host)
-	}
-	return name
-}
-
-// saveOperator makes a context for the cluster the default. It keeps one that works, and doesn't overwrite contexts of
-// other clusters with the same name.
-func (f *bootstrapFlags) saveOperator(ctx context.Context, cluster *api.Cluster, sign bootstrap.Sign) error {
-	f.context = cluster.Name
-	for n := 2; ; n++ {
-		c, err := clients.ReadContext(f.context)
-		if err != nil { // it doesn't exist or is corrupt
-			break
-		}
-		if creds, err := c.ParseCredentials(); c.SSH == "" && err == nil && creds.ClusterId == cluster.Id {
-			if contextWorks(ctx, f.context) {
-				return f.useContext()
-			}
-			break
-		}
-		f.context = fmt.Sprintf("%s-%d", cluster.Name, n)
-	}
-	key, csr, err := clients.NewKey()
-	if err != nil {
-		return err
-	}
-	creds, err := sign(ctx, operatorName(), csr)
-	if err != nil {
-		return err
-	}
-	if err := clients.SaveCredentials(f.context, creds, key); err != nil {
-		return err
-	}
-	return f.useContext()
-}
-
-// useContext makes the saved context the default.
-func (f *bootstrapFlags) useContext() (err error) {
-	f.switched, err = clients.SwitchContext(f.context)
 	return err
 }
 

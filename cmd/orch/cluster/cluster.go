@@ -38,6 +38,9 @@ func clusterInfo() *cobra.Command {
 		if output == "json" {
 			return cli.PrintMessage(cmd, m)
 		}
+		if m.Cluster.GetLineage().GetRehearsal() {
+			fmt.Fprintln(cmd.OutOrStdout(), rehearsalNote)
+		}
 		lock := "off"
 		if m.Autolock {
 			lock = "on"

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -73,6 +74,7 @@ is 1 unless all volumes and stacks are back. Run it again to continue.`,
 
 // restoreFromTarget restores the cluster on this host unless an earlier run has, and then this host's data.
 func restoreFromTarget(cmd *cobra.Command, o *hostOptions, from *backupSource) error {
+	started := time.Now()
 	dir, err := o.dataDir()
 	if err != nil {
 		return err
@@ -95,7 +97,7 @@ func restoreFromTarget(cmd *cobra.Command, o *hostOptions, from *backupSource) e
 	if err != nil {
 		return err
 	}
-	data := &recovery{cmd: cmd, host: status.Name}
+	data := &recovery{cmd: cmd, host: status.Name, started: started}
 	if err := data.run(cmd.Context(), client, restored.Restored); err != nil {
 		return err
 	}
@@ -132,6 +134,10 @@ func hostRestore() *cobra.Command {
 				return err
 			}
 			r.Node, r.Address, r.At = o.name, o.advertise, at.Time
+			r.Choose = func(list string) (string, error) {
+				err := json.NewEncoder(cmd.OutOrStdout()).Encode(bootstrap.HostRestored{Choice: list})
+				return "", errors.Join(err, errNoChoice)
+			}
 			if !isTarget {
 				r.File = cmd.InOrStdin()
 			} else if text, err := sizelimit.Text.Read("standard input", cmd.InOrStdin()); err != nil {
@@ -154,6 +160,8 @@ func hostRestore() *cobra.Command {
 	flags := cmd.Flags()
 	flags.BoolVar(&isTarget, "target", false, "standard input is the key file of a target")
 	flags.Var(&at, "at", "the newest backup that isn't newer than this `time`")
+	flags.StringVar(&r.Backup, "backup", "", "the backup with this `id`")
+	flags.BoolVar(&r.Rehearsal, "rehearse", false, "the cluster is a rehearsal")
 	flags.StringVar(&r.Source, "source", "", "`text` by which a second run recognizes this restore")
 	flags.StringSliceVar(&r.Hosts, "hosts", nil, "`names` of the hosts that replace all nodes")
 	return cmd

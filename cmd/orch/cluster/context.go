@@ -171,14 +171,14 @@ func removeContext(cmd *cobra.Command, name string) error {
 }
 
 // removeEndedContexts removes the contexts of clusters that no longer answer after their hosts were reset. clusters are
-// their ids.
-func removeEndedContexts(cmd *cobra.Command, clusters []string) error {
+// their ids. The end of a rehearsal leaves the real cluster's contexts alone.
+func removeEndedContexts(cmd *cobra.Command, clusters []string, rehearsal bool) error {
 	names, err := clients.ContextNames()
 	if err != nil || len(clusters) == 0 {
 		return err
 	}
 	for _, name := range names {
-		if name == clients.LocalContext {
+		if name == clients.LocalContext || rehearsal && !strings.Contains(name, rehearsalSuffix) {
 			continue
 		}
 		c, err := clients.ReadContext(name)

@@ -27,8 +27,9 @@ const reportTimeout = time.Minute
 // recovery brings the data of a restored cluster back. The rows show what is left to do, so it has no state of its own
 // that a second run would miss.
 type recovery struct {
-	cmd  *cobra.Command
-	json bool
+	cmd     *cobra.Command
+	json    bool
+	started time.Time // of the command
 	// replacesAll means that all nodes of the backup are gone. Otherwise only the one that `host` replaces is.
 	replacesAll bool
 	host        string

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/local"
 	"orch/cmd/internal/targetaccess"
+	"orch/cmd/internal/term"
 	"orch/engine/membership/datadir"
 	"orch/internal/restic"
 )
@@ -23,6 +25,8 @@ import (
 type backupSource struct {
 	from, keyPath string
 	at            cli.Moment
+	id            string // of the backup
+	rehearse      bool
 	access        targetaccess.Flags
 
 	source   string // as in datadir.Restored
@@ -34,6 +38,7 @@ type backupSource struct {
 func (b *backupSource) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&b.keyPath, "key", "", "the target's recovery key, a `file` from \"orch backup target add\"")
 	cmd.Flags().Var(&b.at, "at", "with --key: restore the newest state that isn't newer than this `time`")
+	cmd.Flags().StringVar(&b.id, "backup", "", "with --key: restore the state with this `id`, as in the list of forks")
 	b.access.Add(cmd.Flags())
 }
 
@@ -44,6 +49,10 @@ func (b *backupSource) load(cmd *cobra.Command, flag string) error {
 	switch {
 	case b.from == "" && b.isTarget():
 		return cli.Exit(2, fmt.Sprintf("orch: --key needs %s TARGET", flag))
+	case b.from == "" && b.rehearse:
+		return cli.Exit(2, fmt.Sprintf("orch: --rehearse needs %s", flag))
+	case cmd.Flags().Changed("backup") && (b.id == "" || !b.isTarget() || !b.at.IsZero()):
+		return cli.Exit(2, fmt.Sprintf("orch: --backup needs an id and %s TARGET --key FILE, and excludes --at", flag))
 	case b.isTarget():
 		return b.loadKey(cmd)
 	case !b.at.IsZero() || b.access != (targetaccess.Flags{}):
@@ -102,13 +111,14 @@ func (b *backupSource) loadKey(cmd *cobra.Command) (err error) {
 		id != b.key.Access.Env[restic.AccessKeyID] {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Using the credentials in $%s instead of the key file's.\n", restic.AccessKeyID)
 	}
-	b.source = strings.TrimSpace(fmt.Sprintf("target %s %s", restic.KeyDigest(b.key.Key), b.at.String()))
+	b.source = strings.TrimSpace(fmt.Sprintf("target %s %s", restic.KeyDigest(b.key.Key), b.at.String()+b.id))
 	return nil
 }
 
 // restorer returns what makes this host the engine of the backup's cluster.
 func (b *backupSource) restorer(cmd *cobra.Command, o *hostOptions) func(*datadir.Folder) error {
 	r := local.Restoration{Target: b.key, At: b.at.Time, Node: o.name, Address: o.advertise, Source: b.source}
+	r.Backup, r.Choose = b.id, func(list string) (string, error) { return chooseBackup(cmd, list, false) }
 	if !b.isTarget() {
 		r.File = bytes.NewReader(b.state)
 	}
@@ -118,6 +128,12 @@ func (b *backupSource) restorer(cmd *cobra.Command, o *hostOptions) func(*datadi
 // forBootstrap returns the same for the first host of an inventory.
 func (b *backupSource) forBootstrap() *bootstrap.Restore {
 	r := &bootstrap.Restore{From: b.from, Source: b.source, Args: []string{"--source", b.source}, Input: b.state}
+	if r.Rehearsal = b.rehearse; b.rehearse { // a flag, so that an orch which doesn't know it restores nothing
+		r.Args = append(r.Args, "--rehearse")
+	}
+	if b.id != "" {
+		r.Args = append(r.Args, "--backup="+b.id)
+	}
 	if !b.isTarget() {
 		return r
 	}
@@ -129,4 +145,32 @@ func (b *backupSource) forBootstrap() *bootstrap.Restore {
 		r.Args = append(r.Args, "--at", b.at.UTC().Format(time.RFC3339Nano))
 	}
 	return r
+}
+
+var errNoChoice = errors.New("no backup was chosen, so nothing was restored: name one with --backup ID")
+
+// chooseBackup shows a list of backups, and asks for the id of one. There is no default that --yes could accept.
+func chooseBackup(cmd *cobra.Command, list string, yes bool) (string, error) {
+	for line := range strings.SplitSeq(list, "\n") {
+		fmt.Fprintln(cmd.ErrOrStderr(), term.Line(line))
+	}
+	in := cli.Terminal(cmd)
+	if yes || in == nil {
+		return "", errNoChoice
+	}
+	fmt.Fprint(cmd.ErrOrStderr(), "Id of the backup to restore: ")
+	answer := make(chan string, 1)
+	go func() { // after an interrupt, it ends with the process
+		id := ""
+		_, _ = fmt.Fscanln(in, &id) // an empty line means none
+		answer <- id
+	}()
+	select {
+	case id := <-answer:
+		if id != "" {
+			return id, nil
+		}
+	case <-cmd.Context().Done():
+	}
+	return "", errNoChoice
 }

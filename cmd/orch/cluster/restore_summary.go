@@ -17,6 +17,9 @@ import (
 	"orch/engine/membership/datadir"
 )
 
+const rehearsalNote = "This is a rehearsal: it writes to no target, orders no certificate, sends no webhook and " +
+	"runs no scheduled job."
+
 // restoreSummary is the result of a restore, and the last line of its JSON output.
 type restoreSummary struct {
 	State   string           `json:"state"` // end
@@ -26,6 +29,10 @@ type restoreSummary struct {
 	// Problems has what isn't back, other than volumes.
 	Problems []string `json:"problems"`
 	Notes    []string `json:"notes"`
+
+	Stacks    []string `json:"stacks"`  // those that are back
+	Seconds   int      `json:"seconds"` // that this run has taken
+	Rehearsal bool     `json:"rehearsal"`
 }
 
 type restoredVolume struct {
@@ -61,7 +68,8 @@ func (r *recovery) summary(cluster string) error {
 func (r *recovery) summarize(cluster string) restoreSummary {
 	s := restoreSummary{
 		State: "end", Cluster: cluster, TakenAt: r.record.TakenAt,
-		Volumes: []restoredVolume{}, Problems: []string{}, Notes: []string{},
+		Volumes: []restoredVolume{}, Problems: []string{}, Notes: []string{}, Stacks: []string{},
+		Seconds: int(time.Since(r.started).Seconds()), Rehearsal: r.record.Rehearsal,
 	}
 	for _, v := range r.volumes {
 		result, op := restoredVolume{ID: v.Id, Node: v.Node}, v.Row.Operation
@@ -87,6 +95,8 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 		if svc := laggard(stack); svc != nil {
 			s.Problems = append(s.Problems,
 				fmt.Sprintf("Service %s/%s is not back: %s", stack.Stack, svc.Name, whyLate(svc)))
+		} else if !stack.Stopped && !stack.Removed {
+			s.Stacks = append(s.Stacks, stack.Stack)
 		}
 	}
 	for _, e := range r.lateEngines {
@@ -97,12 +107,21 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 			s.Notes = append(s.Notes, removedNote(former))
 		}
 	}
-	if !slices.ContainsFunc(r.nodes, func(n *api.Node) bool {
+	if at := r.record.Earlier; !at.IsZero() {
+		s.Notes = append(s.Notes, fmt.Sprintf("This state is from a cluster that was itself restored. If that was "+
+			"only a test, reset the hosts, and restore with --at %s.",
+			at.Add(-time.Second).UTC().Format(time.RFC3339)))
+	}
+	if s.Rehearsal {
+		s.Notes = append(s.Notes, rehearsalNote,
+			"To end it, run `orch bootstrap --reset` on these hosts, with --delete-data if they have Docker.")
+	} else if !slices.ContainsFunc(r.nodes, func(n *api.Node) bool {
 		return n.Role == api.RoleEngine &&
 			slices.ContainsFunc(r.record.Nodes, func(f datadir.FormerNode) bool { return f.Address == n.EngineAddress })
 	}) {
 		s.Notes = append(s.Notes, "All engines have new addresses, so other people's contexts can't find them: "+
-			"`orch operator add NAME` writes a new one. Point the DNS records of routes at the new hosts.")
+			"`orch operator rm NAME` and then `orch operator add NAME`, with the same rights, write a new one. "+
+			"Point the DNS records of routes at the new hosts.")
 	}
 	return s
 }
@@ -143,9 +162,13 @@ func (r *recovery) print(s restoreSummary) {
 			r.say("Volume %s is not back: %s", v.ID, v.Problem)
 		}
 	}
+	if len(s.Stacks) > 0 {
+		r.say("Stacks that are back: %s.", strings.Join(s.Stacks, ", "))
+	}
 	for _, line := range slices.Concat(s.Problems, s.Notes) {
 		r.say("%s", line)
 	}
+	r.say("This run took %s.", time.Duration(s.Seconds)*time.Second)
 }
 
 func whyLate(svc *api.ServiceStatus) string { return cmp.Or(svc.Reason, svc.State) }

@@ -50,7 +50,10 @@ The recovery key file has everything that is needed to read the backups without
 the cluster, including the credentials. Keep it in a safe place elsewhere.
 
 Running the command again only repeats the test. With --replace, what you leave
-out stays as it is, and a new URL must already have a copy of all backups.`,
+out stays as it is, and a new URL must already have a copy of all backups.
+
+Each cluster needs its own path. One that has another cluster's backups is
+refused; if that cluster is gone for good, --replace takes its path over.`,
 		Example: `  orch backup target add offsite s3:s3.amazonaws.com/acme-backups/prod
   orch backup target add nas sftp:backup@nas:/srv/orch --ssh-key backup_key
   orch backup target add disk /mnt/backups`,
@@ -92,13 +95,22 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w; that file is not overwritten, and --save-key names another one", err)
 	}
-	file, isNew, err := f.keyFile(ctx, client, name, l, saved)
+	var given restic.KeyFile
+	if f.key != "" {
+		if given, err = restic.ReadKeyFile(f.key); err != nil {
+			return err
+		}
+	}
+	file, isNew, err := f.keyFile(ctx, client, name, l, saved, given)
 	if err != nil {
 		return err
 	}
-	if saved.Key != "" && saved.Key != file.Key {
+	if saved.Key != "" && saved.Key != file.Key && cmp.Or(saved.ClusterID, file.ClusterID) == file.ClusterID {
 		return fmt.Errorf("%s has the recovery key of another target, and is not overwritten: "+
 			"--save-key names another file, and `--key %s` uses that key again", path, path)
+	}
+	if err := file.CheckPath(path); err != nil {
+		return fmt.Errorf("%w; --save-key names another file", err)
 	}
 	// The key is on the disk before any backup needs it.
 	if saved.Key == "" {
@@ -108,7 +120,7 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 	}
 
 	request := &api.PutBackupTargetRequest{
-		Name: name, Url: l.URL, Replace: f.replace,
+		Name: name, Url: l.URL, Replace: f.replace, KeyCluster: given.ClusterID,
 		Secrets: &api.BackupSecrets{RecoveryKey: file.Key, Access: repository.AccessMessage(file.Access)},
 	}
 	if cmd.Flags().Changed("cluster-every") {
@@ -143,9 +155,10 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 		did, cli.Counted(len(r.Msg.Tested), "node"), path, keepTheKey)
 }
 
-// keyFile returns what the target is to have, and whether it is new. saved is the file at --save-key, if there is one.
+// keyFile returns what the target is to have, and whether it is new. saved and given are the files at --save-key and
+// --key, if there are any.
 func (f targetFlags) keyFile(
-	ctx context.Context, client clients.Cluster, name string, l restic.Location, saved restic.KeyFile,
+	ctx context.Context, client clients.Cluster, name string, l restic.Location, saved, given restic.KeyFile,
 ) (file restic.KeyFile, isNew bool, err error) {
 	file, err = storedKeyFile(ctx, client, name)
 	if isNew = connect.CodeOf(err) == connect.CodeNotFound; isNew {
@@ -157,10 +170,6 @@ func (f targetFlags) keyFile(
 	before := file
 	switch {
 	case f.key != "":
-		given, err := restic.ReadKeyFile(f.key)
-		if err != nil {
-			return file, false, err
-		}
 		if file.Key = given.Key; isNew {
 			before = given
 		}

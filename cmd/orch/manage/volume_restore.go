@@ -72,7 +72,7 @@ func (o *restoreOptions) command(cmd *cobra.Command) *cobra.Command {
 	cmd.Args, cmd.RunE = o.check, clients.WithCluster(o.run)
 	f := cmd.Flags()
 	f.Var(&o.at, "at", "use the newest backup until this `time`: 2h (ago), 15:04 or 2006-01-02T15:04:05")
-	f.StringVar(&o.backup, "backup", "", "use the backup with this `id`, as in orch backup ls")
+	f.StringVar(&o.backup, "backup", "", "use the backup with this `id`, as in orch backup ls or restic snapshots")
 	f.StringVar(&o.node, "node", "", "put the data on this `node`")
 	f.StringVar(&o.from, "from", "", "use the backups of this `copy`, a node or a slot, if there are several")
 	f.BoolVar(&o.cancel, "cancel", false, "cancel it; the volume stays as it is")

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,8 +10,8 @@ import (
 	"orch/internal/restic"
 )
 
-// Fetch restores the newest backup of a repository that isn't newer than a time into a folder. The zero time is any.
-func Fetch(ctx context.Context, repo restic.Repository, at time.Time, dir string) (Folder, error) {
+// Fetch restores the wanted backup of a repository into a folder.
+func Fetch(ctx context.Context, repo restic.Repository, w Wanted, dir string) (Folder, error) {
 	folder := Folder{Dir: dir, Password: repo.Password}
 	all, err := repo.Snapshots(ctx)
 	switch {
@@ -23,7 +22,8 @@ func Fetch(ctx context.Context, repo restic.Repository, at time.Time, dir string
 	case err != nil:
 		return folder, restic.WithoutCluster(err)
 	}
-	chosen, err := choose(all, at)
+	states := statesOf(all)
+	chosen, err := w.choose(states)
 	if err != nil {
 		return folder, err
 	}
@@ -36,22 +36,22 @@ func Fetch(ctx context.Context, repo restic.Repository, at time.Time, dir string
 	} else if err != nil {
 		return folder, restic.WithoutCluster(err)
 	}
-	return folder, nil
+	return folder, w.checkCluster(folder, chosen, states)
 }
 
-// indexTag returns the tag of a snapshot with the last entry of the log in it. Tags sort like their indexes.
-func indexTag(index uint64) string { return fmt.Sprintf("index=%020d", index) }
-
-// choose returns the newest of some snapshots that isn't newer than a time. Their times have only whole seconds.
-func choose(all []restic.Snapshot, at time.Time) (restic.Snapshot, error) {
-	all = slices.SortedFunc(slices.Values(all), func(a, b restic.Snapshot) int {
-		return cmp.Or(a.Time.Compare(b.Time), slices.Compare(a.Tags, b.Tags))
-	})
-	for _, s := range slices.Backward(all) {
-		if at.IsZero() || !s.Time.After(at) {
-			return s, nil
-		}
+// checkCluster returns an error unless a state that was fetched is the wanted cluster's. Without a tag, only its
+// content shows that.
+func (w Wanted) checkCluster(folder Folder, chosen *stored, all []*stored) error {
+	if w.ClusterID == "" || chosen.cluster != "" {
+		return nil
 	}
-	return restic.Snapshot{}, fmt.Errorf("there is no backup of the cluster from %s or before: the oldest is from %s",
-		at.UTC().Format(time.RFC3339), all[0].Time.UTC().Format(time.RFC3339))
+	header, _, err := folder.ReadState()
+	if err != nil || header.ClusterID == w.ClusterID {
+		return err
+	}
+	others := slices.DeleteFunc(w.own(all), func(s *stored) bool { return s == chosen })
+	if len(others) == 0 {
+		return w.foreign(chosen)
+	}
+	return choiceOf(fmt.Sprintf("Not restored: %v.\nThe other backups are:", w.foreign(chosen)), others)
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -38,7 +37,7 @@ func TestFetchFromS3(t *testing.T) {
 		key, err := restic.ParseKeyFile(saved.Text())
 		require.NoError(t, err)
 		change(&key)
-		return Fetch(t.Context(), key.Repository(api.RepositoryPath(api.ClusterSubject)), time.Time{}, t.TempDir())
+		return Fetch(t.Context(), key.Repository(api.RepositoryPath(api.ClusterSubject)), Wanted{}, t.TempDir())
 	}
 	folder, err := fetch(func(*restic.KeyFile) {})
 	require.NoError(t, err)

@@ -106,7 +106,7 @@ func TestBackupVerifyAndForget(t *testing.T) {
 	require.Empty(t, second.Error)
 	require.Empty(t, r.work(&api.BackupRun{Id: "3", Kind: api.RunForget, Forget: []string{first.Snapshot}}).Error)
 
-	folder, err := Fetch(t.Context(), r.repo, time.Time{}, t.TempDir())
+	folder, err := Fetch(t.Context(), r.repo, Wanted{}, t.TempDir())
 	require.NoError(t, err)
 	header, s, err := folder.ReadState()
 	require.NoError(t, err)
@@ -152,20 +152,4 @@ func TestBackupsWaitForTheHostsOfARestore(t *testing.T) {
 	require.Equal(t, record.At.Add(holdFor), heldUntil(r.store.View(), record))
 	r.propose(&api.Command{Kind: &api.Command_PutNode{PutNode: &api.Node{Id: "1", Name: "n1"}}})
 	require.Zero(t, heldUntil(r.store.View(), record))
-}
-
-func TestChoose(t *testing.T) {
-	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	all := []restic.Snapshot{
-		{ID: "c", Time: noon.Add(time.Hour), Tags: []string{indexTag(10)}},
-		{ID: "b", Time: noon.Add(time.Hour), Tags: []string{indexTag(9)}},
-		{ID: "a", Time: noon, Tags: []string{indexTag(99)}},
-	}
-	for at, want := range map[time.Time]string{{}: "c", noon: "a", noon.Add(time.Minute): "a"} {
-		got, err := choose(all, at)
-		require.NoError(t, err)
-		require.Equal(t, want, got.ID)
-	}
-	_, err := choose(all, noon.Add(-time.Second))
-	require.ErrorContains(t, err, "the oldest is from 2026-01-01T12:00:00Z")
 }

@@ -19,6 +19,9 @@ import (
 	"orch/internal/restic"
 )
 
+// storesOtherWriter is the command set that has BackupWork.other_writer.
+const storesOtherWriter = 12
+
 // work does the work of a run, and returns its result.
 func (l *Loop) work(ctx context.Context, run *api.BackupRun) *api.BackupWork {
 	started := time.Now()
@@ -50,7 +53,7 @@ func (l *Loop) do(ctx context.Context, run *api.BackupRun, work *api.BackupWork)
 	defer os.RemoveAll(folder.Dir) // the next run reports what can't be removed
 	switch run.Kind {
 	case api.RunBackup:
-		return l.backUp(ctx, repo, folder, run.Backup, work)
+		return l.backUp(ctx, repo, folder, run, work)
 	case api.RunVerify:
 		return l.verify(ctx, repo, folder, run.Backup, work)
 	default:
@@ -59,7 +62,7 @@ func (l *Loop) do(ctx context.Context, run *api.BackupRun, work *api.BackupWork)
 }
 
 func (l *Loop) backUp(
-	ctx context.Context, repo restic.Repository, folder Folder, previous *api.Backup, work *api.BackupWork,
+	ctx context.Context, repo restic.Repository, folder Folder, run *api.BackupRun, work *api.BackupWork,
 ) error {
 	now, v := time.Now(), l.Store.View()
 	lost, err := l.Link(ctx, v.Images(), folder.Layers())
@@ -74,17 +77,22 @@ func (l *Loop) backUp(
 		return fmt.Errorf("cannot write the cluster's state: %w", err)
 	}
 	summary, err := repo.Backup(ctx, folder.Dir, restic.BackupOptions{
-		Host: v.Cluster().GetName(), Tags: []string{indexTag(v.Index())}, Time: now, Parent: parent(v, previous),
+		Host: v.Cluster().GetName(), Tags: tagsOf(v), Time: now, Parent: parent(v, run.Backup),
 		Linked: true,
 	})
 	if err != nil {
 		return err
 	}
+	all, err := repo.Snapshots(ctx)
+	if err != nil { // a restore starts with the same list
+		return fmt.Errorf("the state is saved, but the repository can't list its backups: %w", err)
+	}
+	work.OtherWriter = otherWriter(v, v.BackupTarget(run.Target), all, summary.ID)
+	if work.OtherWriter != "" && v.Cluster().GetVersion() < storesOtherWriter {
+		l.Logger.Warn("another cluster writes to a backup target", "target", run.Target, "found", work.OtherWriter)
+		work.OtherWriter = ""
+	}
 	if summary.ParentMissing { // the cluster must not go on offering what is lost
-		all, err := repo.Snapshots(ctx)
-		if err != nil {
-			return fmt.Errorf("the repository has lost the previous backup, and can't list the others: %w", err)
-		}
 		for _, s := range all {
 			work.Remaining = append(work.Remaining, s.ID)
 		}

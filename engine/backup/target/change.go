@@ -30,12 +30,16 @@ type Change struct {
 	Old       *api.BackupTarget // nil: it is new
 	Unchanged bool              // there is nothing to store
 
-	secrets *api.BackupSecrets
-	replace bool
+	secrets    *api.BackupSecrets
+	replace    bool
+	keyCluster string // as in the request
 }
 
 // NewChange checks a request against the state.
 func NewChange(v state.View, key seal.Key, r *api.PutBackupTargetRequest, by string) (*Change, error) {
+	if v.IsRehearsal() {
+		return nil, fmt.Errorf("%w, so it can't test or change one: do that on the real cluster", restic.ErrReadOnly)
+	}
 	if !spec.IsName(r.Name) {
 		return nil, fmt.Errorf("invalid target name %q: use lowercase letters, digits and hyphens", r.Name)
 	}
@@ -43,7 +47,7 @@ func NewChange(v state.View, key seal.Key, r *api.PutBackupTargetRequest, by str
 	if err != nil {
 		return nil, err
 	}
-	c := &Change{Old: v.BackupTarget(r.Name), replace: r.Replace}
+	c := &Change{Old: v.BackupTarget(r.Name), replace: r.Replace, keyCluster: r.KeyCluster}
 	var old *api.BackupSecrets
 	if c.Old != nil {
 		if old, err = Secrets(key, c.Old); err != nil {

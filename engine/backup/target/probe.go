@@ -63,8 +63,9 @@ func (c *Change) Test(
 	if err != nil {
 		return nil, fmt.Errorf("cannot write to %s: %w", c.Target.Url, err)
 	}
-	unread := p.readEverywhere(ctx, written[0])
-	if _, err := p.ask(ctx, p.writer, p.probeRepository(), api.TargetDelete, written[0]); err != nil && unread == nil {
+	unread := p.readEverywhere(ctx, written[0].ID)
+	_, err = p.ask(ctx, p.writer, p.probeRepository(), api.TargetDelete, written[0].ID)
+	if err != nil && unread == nil {
 		return nil, fmt.Errorf("cannot delete from %s, so old backups would stay forever: %w", c.Target.Url, err)
 	}
 	return p.result, unread
@@ -80,7 +81,7 @@ func (p *probe) probeRepository() *api.BackupRepository {
 // one shows whether another key is in use there.
 func (p *probe) checkBackups(ctx context.Context) error {
 	url, known := p.Target.Url, backupsOn(p.view, p.Target.Name)
-	found := map[string][]string{}
+	found := map[string][]restic.Snapshot{}
 	list := func(subject string) (err error) {
 		if _, isListed := found[subject]; !isListed {
 			r := at(url, p.secrets, api.RepositoryPath(subject))
@@ -88,8 +89,8 @@ func (p *probe) checkBackups(ctx context.Context) error {
 		}
 		switch {
 		case says(err, restic.ErrWrongPassword):
-			return fmt.Errorf("%s has backups under another recovery key: pass that one with --key FILE, "+
-				"or choose another path", url)
+			return fmt.Errorf("%s has backups under another recovery key: pass that one with --key FILE if they "+
+				"are this cluster's, or choose another path", url)
 		case err != nil:
 			return fmt.Errorf("cannot use %s: %w", url, err)
 		}
@@ -106,7 +107,7 @@ func (p *probe) checkBackups(ctx context.Context) error {
 			if err := list(b.Subject); err != nil {
 				return err
 			}
-			if !slices.Contains(found[b.Subject], b.Id) {
+			if !slices.ContainsFunc(found[b.Subject], func(s restic.Snapshot) bool { return s.ID == b.Id }) {
 				return fmt.Errorf("%s lacks backup %s of %q: copy all of %s there, or add it under another name",
 					url, b.ShortID(), b.Subject, p.Old.Url)
 			}
@@ -116,11 +117,21 @@ func (p *probe) checkBackups(ctx context.Context) error {
 			"or if they are lost, start over with --replace", url)
 	case hadState && !hasState:
 		p.warn("the earlier backups are gone from %s; `orch backup run` takes new ones", url)
+	case p.Old == nil && hasState && !p.replace && p.isForeign(found[api.ClusterSubject]):
+		return fmt.Errorf("%s has the backups of another cluster, and each cluster needs its own path: choose another "+
+			"one; or if that cluster is gone for good, take its path over with --replace", url)
 	case p.Old == nil && hasState:
 		p.warn("%s has backups that this cluster doesn't list. They stay, and restic alone can restore them. "+
 			"No other cluster may use this path any more", url)
 	}
 	return nil
+}
+
+// isForeign reports whether another cluster has written the newest of some stored states. If that has no tag, the key's
+// file tells whose it is.
+func (p *probe) isForeign(states []restic.Snapshot) bool {
+	own := p.view.Cluster().GetId()
+	return cmp.Or(states[len(states)-1].Tag(ClusterTag), p.keyCluster, own) != own
 }
 
 func (p *probe) readEverywhere(ctx context.Context, snapshot string) error {
@@ -198,10 +209,10 @@ func (p *probe) judge(nodes []*api.Node, errs []error) error {
 	return nil
 }
 
-// ask has a node do one step, and returns the ids of snapshots in its answer. agent/backup/probe is the other side.
+// ask has a node do one step, and returns the snapshots in its answer. agent/backup/probe is the other side.
 func (p *probe) ask(
 	ctx context.Context, n *api.Node, r *api.BackupRepository, step, content string,
-) (snapshots []string, err error) {
+) (snapshots []restic.Snapshot, err error) {
 	connecting, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	p.nodes.Connected(connecting, n.Id) // if it isn't, Ask says so
@@ -210,7 +221,7 @@ func (p *probe) ask(
 	query := &api.TargetQuery{Repository: r, Step: step, Content: content}
 	answer, err := p.nodes.Ask(ctx, n.Id, &api.Ask{What: &api.Ask_Target{Target: query}})
 	for _, w := range answer.GetBackupWork() {
-		snapshots = append(snapshots, w.Snapshot)
+		snapshots = append(snapshots, restic.Snapshot{ID: w.Snapshot, Tags: w.Tags})
 	}
 	return snapshots, err
 }

@@ -13,6 +13,9 @@ import (
 	"orch/internal/restic"
 )
 
+// ClusterTag is the tag of a stored state that has the id of its cluster.
+const ClusterTag = "cluster"
+
 func sealName(target string) string { return "backup-target:" + target }
 
 // Seal returns the value of BackupTarget.sealed for the target with a name.
@@ -46,7 +49,9 @@ func Repository(key seal.Key, t *api.BackupTarget, subject string) (*api.BackupR
 	if err != nil {
 		return nil, err
 	}
-	return at(t.Url, secrets, api.RepositoryPath(subject)), nil
+	r := at(t.Url, secrets, api.RepositoryPath(subject))
+	r.ReadOnly = t.ReadOnly
+	return r, nil
 }
 
 func at(url string, secrets *api.BackupSecrets, path string) *api.BackupRepository {

@@ -28,6 +28,7 @@ type cluster struct {
 
 	fails     map[string]error    // by "NODE STEP REPOSITORY"
 	snapshots map[string][]string // by URL
+	tags      []string            // of each
 
 	mu    sync.Mutex
 	asked []string
@@ -80,7 +81,7 @@ func (c *cluster) Ask(_ context.Context, node string, ask *api.Ask) (*api.Answer
 		answer.BackupWork = []*api.BackupWork{{Snapshot: "written"}}
 	}
 	for _, id := range c.snapshots[q.Repository.Url] {
-		answer.BackupWork = append(answer.BackupWork, &api.BackupWork{Snapshot: id})
+		answer.BackupWork = append(answer.BackupWork, &api.BackupWork{Snapshot: id, Tags: c.tags})
 	}
 	return answer, nil
 }
@@ -221,4 +222,36 @@ func TestChangesThatWouldLoseBackups(t *testing.T) {
 	c.snapshots["/new/volumes/shop/data"] = []string{"d1", "d2"}
 	_, err = c.put(move)
 	require.NoError(t, err)
+}
+
+func TestThePathOfAnotherCluster(t *testing.T) {
+	c, r := newCluster(t), disk()
+	c.snapshots = map[string][]string{"/old/cluster": {"c1"}}
+	r.KeyCluster = "prod"
+	_, err := c.put(r)
+	require.ErrorContains(t, err, "has the backups of another cluster")
+	r.KeyCluster, c.tags = "", []string{"cluster=prod"}
+	_, err = c.put(r)
+	require.ErrorContains(t, err, "has the backups of another cluster")
+	r.Replace = true
+	_, err = c.put(r)
+	require.NoError(t, err)
+}
+
+func TestTheTargetsOfARehearsalAreReadOnly(t *testing.T) {
+	c, r := newCluster(t), disk()
+	_, err := c.put(r)
+	require.NoError(t, err)
+	row := c.state.View().BackupTarget("disk")
+	for _, command := range []*api.Command{
+		{Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Lineage: &api.Lineage{Rehearsal: true}}}},
+		{Kind: &api.Command_PutBackupTarget{PutBackupTarget: row}},
+	} {
+		c.apply(command)
+		opened, err := Repository(c.key, c.state.View().BackupTarget("disk"), "shop/data")
+		require.NoError(t, err)
+		require.True(t, opened.ReadOnly)
+	}
+	_, err = c.put(r)
+	require.ErrorIs(t, err, restic.ErrReadOnly)
 }

@@ -52,8 +52,11 @@ func (s *service) awaitsRecovery() bool {
 	})
 }
 
-// dueAt returns when the job is due next, or zero if it has no schedule.
+// dueAt returns when the job is due next, or zero if it has no schedule, as in a rehearsal.
 func (s *service) dueAt() time.Time {
+	if s.view.IsRehearsal() {
+		return time.Time{}
+	}
 	next, err := NextRun(s.svc)
 	if err != nil {
 		return time.Time{} // refused when it was declared

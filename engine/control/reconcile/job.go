@@ -21,6 +21,10 @@ func (s *service) job() {
 		s.endRun(run, api.OutcomeCancelled, phrase.DataGoesBack)
 		run = nil
 	}
+	if run.GetTrigger() == api.TriggerSchedule && s.view.IsRehearsal() { // it was in progress during the backup
+		s.endRun(run, api.OutcomeCancelled, phrase.Rehearsal)
+		run = nil
+	}
 	if run == nil {
 		if run = s.due(); run == nil {
 			for _, id := range s.slotIDs {

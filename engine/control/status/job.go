@@ -25,6 +25,10 @@ func Job(v state.View, job *api.Service, now time.Time) *api.JobStatus {
 		out.Reason = "its stack is stopped"
 		return out
 	}
+	if job.Spec.Job.GetSchedule() != "" && v.IsRehearsal() && out.Active == nil {
+		out.Reason = phrase.Text(phrase.Rehearsal)
+		return out
+	}
 	if job.Spec.Job.GetSchedule() != "" {
 		next, err := reconcile.NextRun(job)
 		if err == nil && out.Active != nil && next.Before(now) {

@@ -287,7 +287,9 @@ func (s *summary) job() {
 		if s.svc.Spec.Job.GetSchedule() != "" {
 			s.Converged = true
 			s.State = "scheduled"
-			if next, err := reconcile.NextRun(s.svc); err == nil && !next.IsZero() {
+			if s.view.IsRehearsal() {
+				s.Reason = phrase.Text(phrase.Rehearsal)
+			} else if next, err := reconcile.NextRun(s.svc); err == nil && !next.IsZero() {
 				s.Reason = "runs next at " + next.UTC().Format(time.RFC3339)
 			}
 		}

@@ -25,6 +25,10 @@ type Restored struct {
 	Nodes []FormerNode `json:"nodes"`
 	// Hosts are the names of the hosts that replace all of them; empty: the workers have stayed.
 	Hosts []string `json:"hosts,omitempty"`
+	// Earlier is when the cluster that wrote the backup was itself restored; zero: never.
+	Earlier time.Time `json:"earlier,omitzero"`
+	// Rehearsal is for commands. Engines go by their state.
+	Rehearsal bool `json:"rehearsal,omitempty"`
 }
 
 // FormerNode is a node as a backup has it.

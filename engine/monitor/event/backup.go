@@ -95,6 +95,24 @@ func (w *Warnings) lateBackups(v state.View, now time.Time) (all []*api.Event) {
 	return all
 }
 
+// sharedTargets returns the events of targets that another cluster writes to, once a day.
+func (w *Warnings) sharedTargets(v state.View, now time.Time) (all []*api.Event) {
+	was := w.shared
+	w.shared = map[string]time.Time{}
+	for _, t := range v.BackupTargets() {
+		problem := backup.OtherWriter(v, t.Name)
+		if problem == "" {
+			continue
+		}
+		if w.shared[t.Name] = was[t.Name]; now.Sub(was[t.Name]) >= remindAfter {
+			e := backupEvent("other_writer", api.ClusterSubject, "", t.Name, "", problem+"; "+backup.OtherWriterAdvice)
+			e.Time, w.shared[t.Name] = timestamppb.New(now), now
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
 // lateBackup is a status that was reported as late.
 type lateBackup struct {
 	status   *api.BackupStatus

@@ -74,3 +74,22 @@ func TestEventsOfBackups(t *testing.T) {
 	require.NoError(t, w.RunBackup(verify))
 	after(time.Minute, "refuted! late!")
 }
+
+func TestAnotherWriterIsReportedDaily(t *testing.T) {
+	w, warnings := simulate.New(), &event.Warnings{}
+	require.NoError(t, w.AddTarget("offsite", 1000*time.Hour))
+	require.NoError(t, w.Advance(time.Hour))
+	_, err := w.Propose(backup.Command(&api.ChangeBackups{PutRuns: []*api.BackupRun{{
+		Subject: api.ClusterSubject, Id: "1", Kind: api.RunBackup, Target: "offsite", Outcome: api.OutcomeSucceeded,
+		Work: &api.BackupWork{OtherWriter: "backup 1"},
+	}}}))
+	require.NoError(t, err)
+	for i, want := range []int{1, 0, 1} {
+		events := warnings.Next(w.State.View(), w.Now.Add(time.Duration(i)*12*time.Hour))
+		require.Len(t, events, want)
+		for _, e := range events {
+			require.Equal(t, "backup.other_writer", e.Type)
+			require.True(t, webhook.Wants(&api.Webhook{}, e))
+		}
+	}
+}

@@ -21,6 +21,7 @@ type Warnings struct {
 
 	reported map[string]time.Time  // by volume and message
 	late     map[string]lateBackup // by backup.Title
+	shared   map[string]time.Time  // when another writer was reported, by target
 }
 
 const (
@@ -44,7 +45,7 @@ func (w *Warnings) Next(v state.View, now time.Time) (all []*api.Event) {
 		}
 	}
 	w.reported = reported
-	return append(all, w.lateBackups(v, now)...)
+	return append(all, append(w.lateBackups(v, now), w.sharedTargets(v, now)...)...)
 }
 
 func quorumAtRisk(v state.View) []*api.Event {

@@ -50,7 +50,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		now := map[string]bool{}
 		for _, h := range l.Store.View().Webhooks() {
 			id := fmt.Sprintf("%q", []any{h.Name, h.Url, h.On, h.Stack, h.Format, h.Secret, h.Job, h.Template})
-			if now[id] = true; served[id] == nil {
+			if now[id] = true; served[id] == nil && !l.Store.View().IsRehearsal() {
 				one, stop := context.WithCancel(ctx)
 				served[id] = stop
 				r.Go(func() { l.serve(one, h) })
@@ -150,6 +150,9 @@ func (l *Loop) mark(ctx context.Context, name string, index uint64, failed error
 
 // Send sends an event once. Errors don't contain the URL, which may have a token.
 func (l *Loop) Send(ctx context.Context, h *api.Webhook, e *api.Event) error {
+	if l.Store.View().IsRehearsal() {
+		return fmt.Errorf("%w: this cluster is a rehearsal, which sends no webhooks", post.ErrRefused)
+	}
 	if h.Job != "" {
 		return l.runJob(ctx, h, e)
 	}

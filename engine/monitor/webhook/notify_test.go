@@ -152,6 +152,15 @@ func TestEventsArrive(t *testing.T) {
 		stop = lead()
 		pass(time.Minute)
 		stop()
+		if _, err := c.Propose(t.Context(), &api.Command{Kind: &api.Command_PutCluster{PutCluster: &api.Cluster{
+			Id: "c", Version: state.CommandSet, Lineage: &api.Lineage{Rehearsal: true},
+		}}}); err != nil {
+			t.Fatal(err)
+		}
+		stop = lead()
+		c.happens("node.down", "in a rehearsal")
+		pass(time.Minute)
+		stop()
 		const want = "shop: release failed: one|shop: node down: two|shop: job failed: three|shop: node up: four"
 		if got := strings.Join(s.got, "|"); got != want || c.View().Webhook("ops").Error != "" {
 			t.Errorf("got %s", got)

@@ -26,3 +26,6 @@ var (
 	NoSnapshotID    = with0("backup_without_id", "no id of a snapshot was reported")
 	BackupDeleted   = with1[string]("backup_deleted", "backup %s was deleted")
 )
+
+// Rehearsal is why a backup or a scheduled job doesn't run.
+var Rehearsal = with0("rehearsal", "this cluster is a rehearsal")

@@ -1,0 +1,141 @@
+package cluster
+
+import (
+	"context"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/cmd/internal/bootstrap"
+	"orch/cmd/internal/clients"
+	"orch/engine/api"
+	"orch/engine/security/ca"
+)
+
+// rehearsalSuffix follows the cluster's name in the name of a rehearsal's context.
+const rehearsalSuffix = "-rehearsal"
+
+// clusterAt returns the cluster of a saved context, or nil if it doesn't answer.
+func clusterAt(ctx context.Context, name string) *api.Cluster {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	client, err := clients.Dial(ctx, name)
+	if err != nil {
+		return nil
+	}
+	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+	if err != nil {
+		return nil
+	}
+	return info.Msg.Cluster
+}
+
+// contextWorks reports whether the cluster of a saved context answers.
+func contextWorks(ctx context.Context, name string) bool { return clusterAt(ctx, name) != nil }
+
+// operatorName returns a name for the operator who runs this command: USER-HOST.
+func operatorName() string {
+	name := os.Getenv("USER")
+	if name == "" {
+		name = "admin"
+	}
+	if host, err := os.Hostname(); err == nil {
+		host, _, _ = strings.Cut(host, ".")
+		name += "-" + strings.ToLower(host)
+	}
+	return name
+}
+
+// saveOperator makes a context for the cluster the default. It keeps one that works, and doesn't overwrite contexts of
+// other clusters with the same name, or of a fork that still runs.
+func (f *bootstrapFlags) saveOperator(ctx context.Context, cluster *api.Cluster, sign bootstrap.Sign) error {
+	name, oldKey := cluster.Name, ""
+	if cluster.Lineage.GetRehearsal() {
+		name += rehearsalSuffix
+	}
+	for n := 1; ; n++ {
+		f.context = numbered(name, n)
+		c, err := clients.ReadContext(f.context)
+		if err != nil { // it doesn't exist or is corrupt
+			break
+		}
+		if creds, err := c.ParseCredentials(); c.SSH != "" || err != nil || creds.ClusterId != cluster.Id {
+			continue
+		}
+		other := clusterAt(ctx, f.context)
+		if other == nil {
+			if f.Restore != nil { // otherwise the context may fail because its key was revoked
+				oldKey = c.Key
+			}
+			break
+		}
+		if other.Lineage.GetId() == cluster.Lineage.GetId() {
+			return f.useContext()
+		}
+		if !cluster.Lineage.GetRehearsal() && !other.Lineage.GetRehearsal() {
+			f.switched += fmt.Sprintf("Warning: the same cluster still runs at context %s, and both write to its "+
+				"backup targets. Remove one with `orch bootstrap --reset`; to test a restore, use --rehearse.\n",
+				f.context)
+		}
+	}
+	creds, key, err := addOperator(ctx, cluster.Lineage != nil || f.Restore != nil, []byte(oldKey), sign)
+	if err != nil {
+		return err
+	}
+	if err := clients.SaveCredentials(f.context, creds, key); err != nil {
+		return err
+	}
+	return f.useContext()
+}
+
+// addOperator returns an admin's credentials and their key. A restored cluster has this user as an operator already,
+// who stays the same with oldKey. Without that key the name gets a number, so that nobody loses access.
+func addOperator(
+	ctx context.Context, isRestored bool, oldKey []byte, sign bootstrap.Sign,
+) (*api.OperatorCredentials, []byte, error) {
+	name := operatorName()
+	isTaken := func(err error) bool { return err != nil && strings.Contains(err.Error(), "exists, with another key") }
+	if csr := requestFor(oldKey); csr != nil {
+		if creds, err := sign(ctx, name, csr); !isTaken(err) {
+			return creds, oldKey, err
+		}
+	}
+	key, csr, err := clients.NewKey()
+	if err != nil {
+		return nil, nil, err
+	}
+	for n := 1; ; n++ {
+		if creds, err := sign(ctx, numbered(name, n), csr); !isTaken(err) || !isRestored {
+			return creds, key, err
+		}
+	}
+}
+
+// requestFor returns a certificate request for the key of a context, or nil if that isn't usable.
+func requestFor(keyPEM []byte) (csr []byte) {
+	if block, _ := pem.Decode(keyPEM); block != nil {
+		if key, err := ca.ParseKey(block.Bytes); err == nil {
+			csr, _ = ca.Request(key)
+		}
+	}
+	return csr
+}
+
+// numbered returns NAME, NAME-2, NAME-3 and so on.
+func numbered(name string, n int) string {
+	if n == 1 {
+		return name
+	}
+	return fmt.Sprintf("%s-%d", name, n)
+}
+
+// useContext makes the saved context the default.
+func (f *bootstrapFlags) useContext() error {
+	note, err := clients.SwitchContext(f.context)
+	f.switched += note
+	return err
+}

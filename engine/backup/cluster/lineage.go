@@ -1,0 +1,143 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/backup/target"
+	"orch/engine/state"
+	"orch/internal/restic"
+)
+
+// original stands for the id of the lineage of a cluster that was never restored.
+const original = "original"
+
+// NewLineage returns the lineage of a cluster that is restored from a state.
+func NewLineage(from state.View, id string, now time.Time) *api.Lineage {
+	parent := from.Cluster().GetLineage()
+	ancestors := map[string]uint64{cmp.Or(parent.GetId(), original): from.Index()}
+	maps.Copy(ancestors, parent.GetAncestors())
+	return &api.Lineage{Id: id, StartedAt: timestamppb.New(now), Ancestors: ancestors}
+}
+
+// tagsOf returns the tags of a state's snapshot. Engines of command set 11 write only the first, and sort by it.
+func tagsOf(v state.View) []string {
+	tags := []string{fmt.Sprintf("index=%020d", v.Index()), target.ClusterTag + "=" + v.Cluster().GetId()}
+	if address := cmp.Or(v.Engines()...).GetEngineAddress(); address != "" {
+		tags = append(tags, "engine="+address)
+	}
+	if l := v.Cluster().GetLineage(); l != nil {
+		tags = append(tags, "lineage="+l.Id, "restored="+l.StartedAt.AsTime().Format(time.RFC3339))
+		for _, id := range slices.Sorted(maps.Keys(l.Ancestors)) {
+			tags = append(tags, fmt.Sprintf("from-%s=%d", id, l.Ancestors[id]))
+		}
+	}
+	return tags
+}
+
+// stored is a state on a target.
+type stored struct {
+	restic.Snapshot
+	cluster string // id; empty: unknown
+	lineage string
+	index   uint64
+	parent  *stored // the newest one that its writer knew, which has a lower index; nil: it is gone
+}
+
+// statesOf returns the states in the snapshots of a repository, newest first. Their times have only whole seconds.
+func statesOf(snapshots []restic.Snapshot) (all []*stored) {
+	byID := map[string]*stored{}
+	for _, snap := range snapshots {
+		s := &stored{Snapshot: snap, cluster: snap.Tag(target.ClusterTag)}
+		s.lineage, s.index = cmp.Or(s.Tag("lineage"), original), s.number("index")
+		all, byID[s.ID] = append(all, s), s
+	}
+	for _, s := range all {
+		if p := byID[s.Parent]; p != nil && p.index < s.index {
+			s.parent = p
+		}
+	}
+	slices.SortFunc(all, func(a, b *stored) int {
+		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.index, a.index))
+	})
+	return all
+}
+
+// number returns the value of a tag, or 0.
+func (s *stored) number(tag string) uint64 {
+	n, _ := strconv.ParseUint(s.Tag(tag), 10, 64)
+	return n
+}
+
+// mayBeOf reports whether nothing says that another cluster has written the state. Either argument may be empty.
+func (s *stored) mayBeOf(id, name string) bool {
+	if id != "" && s.cluster != "" {
+		return id == s.cluster
+	}
+	return name == "" || name == s.Host
+}
+
+// continues reports whether a state has all the history of another one.
+func (s *stored) continues(old *stored) bool {
+	switch {
+	case !old.mayBeOf(s.cluster, s.Host), cmp.Or(cmp.Compare(s.index, old.index), cmp.Compare(s.ID, old.ID)) <= 0:
+		return false
+	case s.lineage != old.lineage:
+		return old.index <= s.number("from-"+old.lineage)
+	}
+	// A lineage has two writers if an earlier release has restored it, or if disks were cloned. Parents show that. A
+	// sibling doesn't: a state whose run was interrupted has one.
+	for p := s.parent; p != nil && p != old.parent; p = p.parent {
+		if p == old {
+			return true
+		}
+		if old.parent != nil && p.index < old.parent.index {
+			return false
+		}
+	}
+	return !old.Time.After(s.Time)
+}
+
+// forks returns the states that no other one continues.
+func forks(all []*stored) []*stored {
+	return slices.DeleteFunc(slices.Clone(all), func(old *stored) bool {
+		return slices.ContainsFunc(all, func(s *stored) bool { return s.continues(old) })
+	})
+}
+
+func (s *stored) String() string {
+	text := fmt.Sprintf("%.8s of %s, by cluster %q", s.ID, s.Time.UTC().Format(time.RFC3339), s.Host)
+	if engine := s.Tag("engine"); engine != "" {
+		text += " at " + engine
+	}
+	if restored := s.Tag("restored"); restored != "" {
+		text += ", which was restored at " + restored
+	}
+	return text
+}
+
+// otherWriter describes the newest state on a target that another cluster has written while this one was using it, or
+// returns "". made is the id of this one's newest. A cluster that has missed two backups counts as gone.
+func otherWriter(v state.View, t *api.BackupTarget, snapshots []restic.Snapshot, made string) string {
+	all := statesOf(snapshots)
+	i := slices.IndexFunc(all, func(s *stored) bool { return s.ID == made })
+	if i < 0 {
+		return ""
+	}
+	own, recent := all[i], 2*cmp.Or(t.GetClusterEvery().AsDuration(), time.Hour)
+	for _, s := range all {
+		if s != own && v.Backup(api.ClusterSubject, s.ID) == nil && own.Time.Sub(s.Time).Abs() < recent &&
+			s.Time.After(t.GetCreatedAt().AsTime()) && s.Time.After(v.Cluster().GetLineage().GetStartedAt().AsTime()) &&
+			!own.continues(s) {
+			return "backup " + s.String()
+		}
+	}
+	return ""
+}
