@@ -21,7 +21,8 @@ export RAPID_SEED ?= 1
 .DEFAULT_GOAL := all
 .PHONY: all install uninstall dist help demo build check lint fmt docs screenshots proto clean FORCE \
 	test test-all test-race test-race-core test-hosts test-hosts-core test-browser test-install test-arm64 \
-	test-unprivileged test-demo test-docker29 test-vm search slowest bench bench-cluster bench-network bench-scale soak
+	test-restic test-unprivileged test-demo test-docker29 test-vm search slowest \
+	bench bench-cluster bench-network bench-scale soak
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -138,6 +139,17 @@ test-install: $(test-programs) ## the .deb and `make install` of the last commit
 
 test-arm64: $(test-programs) ## the program for linux/arm64; needs qemu-user
 	@$(call run-tests,./cmd/e2e/arm64)
+
+# The other targets use the host's restic, which on Debian 12 is the oldest that orch accepts.
+RESTIC ?= 0.18.1
+bin/restic-%/restic:
+	GOBIN='$(CURDIR)/$(@D)' go install -tags disable_grpc_modules github.com/restic/restic/cmd/restic@v$*
+
+test-restic: $(test-programs) bin/restic-$(RESTIC)/restic ## the tests of backups for one machine, with RESTIC=0.18.1
+	@export PATH="$(CURDIR)/bin/restic-$(RESTIC):$$PATH"; restic version && \
+	($(call run-tests,-count=1 ./internal/restic ./agent/backup/... ./engine/backup/cluster ./engine/backup/target)) && \
+	$(test-env) go test -vet=off -count=1 -run 'Script/backup|Script/restore|Backup|Restore|Recover' \
+		./cmd/e2e/cli ./cmd/e2e/cluster
 
 test-unprivileged: ## the tests that start tasks, as a user who may only use Docker; needs root
 	.ci/unprivileged

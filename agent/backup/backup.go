@@ -5,9 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -34,7 +32,7 @@ func (n *Node) backup(ctx context.Context, o *api.BackupOrder, progress progress
 		if err := n.after(ctx, run, afterStop, progress); err != nil {
 			return nil, err
 		}
-		return n.inTurn(ctx, o, progress, n.uploadStopped)
+		return n.inTurn(ctx, o, progress, n.withCheck(n.uploadStopped))
 	default: // the first step
 	}
 	n.catchUp(ctx, run.VolumeKey, progress)
@@ -45,11 +43,11 @@ func (n *Node) backup(ctx context.Context, o *api.BackupOrder, progress progress
 	case run.Step == api.BackupCopy:
 		return n.inTurn(ctx, o, progress, n.warm)
 	case c == api.ConsistencyPause:
-		return n.inTurn(ctx, o, progress, n.backUpPaused)
+		return n.inTurn(ctx, o, progress, n.withCheck(n.backUpPaused))
 	case c == api.ConsistencyLive:
-		return n.inTurn(ctx, o, progress, n.backUpLive)
+		return n.inTurn(ctx, o, progress, n.withCheck(n.backUpLive))
 	case c == api.ConsistencyDump:
-		return n.inTurn(ctx, o, progress, n.backUpDump)
+		return n.inTurn(ctx, o, progress, n.withCheck(n.backUpDump))
 	default:
 		return nil, fmt.Errorf("its agent can't do step %q of a backup with consistency %q", run.Step, c)
 	}
@@ -80,6 +78,18 @@ func (n *Node) backUpPaused(ctx context.Context, o *api.BackupOrder, progress pr
 		w.Paused = durationpb.New(taken.Paused)
 	}
 	return w, err
+}
+
+// withCheck adds the check of the repository to the step that uploads. No task is frozen or stopped meanwhile.
+func (n *Node) withCheck(backUp kind) kind {
+	return func(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
+		if o.Run.RepositoryCheck != nil {
+			progress("checking the repository", 0, 0)
+		}
+		return repository.WithCheck(ctx, n.repositoryOf(o), o.Run, func() (*api.BackupWork, error) {
+			return backUp(ctx, o, progress)
+		})
+	}
 }
 
 // backUpLive has restic read the volume itself.
@@ -150,7 +160,7 @@ func (n *Node) upload(
 	save func(restic.Repository, restic.BackupOptions) (restic.Summary, error),
 ) (*api.BackupWork, error) {
 	run, repo := o.Run, n.repositoryOf(o)
-	info, err := os.Stat(folder)
+	root, err := rootOf(folder)
 	if err != nil {
 		return nil, err
 	}
@@ -164,18 +174,15 @@ func (n *Node) upload(
 	if err != nil {
 		return nil, err
 	}
-	st := info.Sys().(*syscall.Stat_t)
 	w := &api.BackupWork{
-		Snapshot: s.ID, TakenAt: timestamppb.New(at), Size: s.Size, Files: s.Files, Added: s.Added,
-		Root: &api.FolderMode{Uid: st.Uid, Gid: st.Gid, Mode: st.Mode & 0o7777},
+		Snapshot: s.ID, TakenAt: timestamppb.New(at), Size: s.Size, Files: s.Files, Added: s.Added, Root: root,
+	}
+	if run.Spec.GetConsistency() != api.ConsistencyDump {
+		w.Allocated = allocated(ctx, folder, s.Size)
 	}
 	if s.ParentMissing { // the cluster must not go on offering what is lost
-		all, err := repo.Snapshots(ctx)
-		if err != nil {
+		if w.Remaining, err = repo.IDs(ctx); err != nil {
 			return nil, fmt.Errorf("the repository has lost the previous backup, and can't list the others: %w", err)
-		}
-		for _, snapshot := range all {
-			w.Remaining = append(w.Remaining, snapshot.ID)
 		}
 	}
 	return w, nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
@@ -84,31 +83,12 @@ func (n *Node) fill(
 	}
 	progress("restoring", 0, b.Size)
 	advance := func(p restic.Progress) { progress("restoring", min(p.Done, b.Size), b.Size) }
-	if err := repo.Restore(ctx, b.Id, folder, advance); err != nil {
-		return fmt.Errorf("cannot read backup %s: %w", b.ShortID(), err)
-	}
-	return setRoot(folder, b.Root)
+	return restoreFiles(ctx, repo, b, folder, advance)
 }
 
 // dataOf returns a folder as the data of the volume whose backup a run restores.
 func dataOf(run *api.BackupRun, folder string) scratch.Data {
 	return scratch.Data{Volume: (&api.Volume{Id: run.Subject}).Name(), Folder: folder}
-}
-
-// setRoot gives a folder the owner and the mode that the volume had.
-func setRoot(folder string, root *api.FolderMode) error {
-	if root == nil {
-		return nil
-	}
-	err := os.Chown(folder, int(root.Uid), int(root.Gid))
-	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("only root can give the volume to its owner %d:%d: run orch as root on this node",
-			root.Uid, root.Gid)
-	}
-	if err != nil {
-		return err
-	}
-	return unix.Chmod(folder, root.Mode&0o7777)
 }
 
 // syncPause is the time between two syncs while a folder is being filled.

@@ -37,10 +37,9 @@ func withRoom(ctx context.Context, folder string, b *api.Backup, write func(cont
 	if err != nil {
 		return err
 	}
-	if free < b.GetSize()+reserve {
+	if size := roomFor(ctx, b); free < size+reserve {
 		return fmt.Errorf("the backup has %s, but the disk of %s has only %s free, of which %s must stay free: %s",
-			bytesize.Format(int64(b.GetSize())), folder, bytesize.Format(int64(free)), bytesize.Format(int64(reserve)),
-			advice)
+			bytesize.Format(int64(size)), folder, bytesize.Format(int64(free)), bytesize.Format(int64(reserve)), advice)
 	}
 	isFull := func() bool {
 		free, _, err := restoreRoom(folder)

@@ -18,7 +18,7 @@ import (
 // backUp returns a backup of the volume.
 func (h *host) backUp(spec *api.BackupSpec) *api.Backup {
 	w := h.succeeds(h.newOrder(spec))
-	return &api.Backup{Id: w.Snapshot, Size: w.Size, Root: w.Root, Spec: spec}
+	return &api.Backup{Id: w.Snapshot, Size: w.Size, Allocated: w.Allocated, Root: w.Root, Spec: spec}
 }
 
 // reading returns an order to read a backup. A dump is loaded with a script.

@@ -114,7 +114,9 @@ func (p *pass) succeed(s *subject, run *api.BackupRun) {
 			if run.Operation != "" && p.v.Volume(run.VolumeKey).Operation.GetId() == run.Operation {
 				b.Paused = durationpb.New(paused)
 			}
-			if c.Delete = lost(s, run); c.Delete == nil { // else retention would count backups that don't exist
+			c.Delete = lost(s, run)
+			c.Put = p.broken(s, run, c.Delete)
+			if len(c.Delete)+len(c.Put)+len(b.Corrupt) == 0 { // else retention would count backups that are of no use
 				c.Put = p.expire(s.track(run.Copy, run.Target), b)
 			}
 			c.Put = append(c.Put, b)
@@ -153,6 +155,7 @@ func (p *pass) backupOf(s *subject, run *api.BackupRun) *api.Backup {
 		NodeName: run.NodeName, Runtime: p.v.Volume(run.VolumeKey).GetRuntime(), Generation: run.Generation,
 		Release: p.v.Stack(api.StackOfSubject(s.id)).GetRelease(), Index: w.Index, Spec: run.Spec, By: run.By,
 		Size: w.Size, Files: w.Files, Added: w.Added, Took: w.Took, Paused: w.Paused, Root: w.Root,
+		Allocated: w.Allocated, Corrupt: corruptAfter(run),
 	}
 }
 

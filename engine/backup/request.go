@@ -70,7 +70,9 @@ func Request(
 			continue
 		}
 		if run.By = by; s.isCluster() { // the leader does the runs on a target one after the other
-			run.Step = api.BackupRunning
+			if run.Step = api.BackupRunning; run.Kind == api.RunBackup {
+				run.RepositoryCheck = s.track("", run.Target).repositoryCheck(run)
+			}
 		}
 		queued = append(queued, run)
 	}

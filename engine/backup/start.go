@@ -108,6 +108,7 @@ func (p *pass) start(s *subject, queued *api.BackupRun) *obstacle {
 			run.NodeId, run.NodeName = t.row.NodeId, t.row.NodeName
 			run.VolumeKey, run.Generation = t.row.Key(), t.row.Generation
 		}
+		run.RepositoryCheck = t.repositoryCheck(run)
 	} else if !s.isCluster() {
 		run.NodeId = p.v.NodeNamed(run.NodeName).Id
 	}

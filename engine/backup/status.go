@@ -91,10 +91,16 @@ func (t *track) judge(v state.View, st *api.BackupStatus, now time.Time) {
 			st.Problem += ": " + why
 		}
 		st.Advice = cmp.Or(advice, "run `orch backup run "+t.id+"`")
+	case len(t.newest().GetCorrupt()) > 0:
+		st.State = api.BackupRefuted
+		st.Problem, st.Advice = phrase.CorruptFiles(t.id, st.Target, t.newest().Corrupt)
 	case isRefuted(checked):
 		st.State = api.BackupRefuted
 		st.Problem = fmt.Sprintf("backup %s failed its check: %s", checked.ShortID(), checked.Check.Error)
 		st.Advice = fmt.Sprintf("fix the cause, then run `orch backup run %s` and `orch backup verify %[1]s`", t.id)
+		if strings.Contains(checked.Check.Error, damagedWords) {
+			st.Advice = fmt.Sprintf("`orch backup run %s` repairs it; then run `orch backup verify %[1]s`", t.id)
+		}
 	case failed:
 		st.State, st.Problem, st.Advice = api.BackupFailing, why, advice
 	case t.isCluster() && OtherWriter(v, t.target) != "":

@@ -195,10 +195,11 @@ func (t *track) newest() *api.Backup {
 	return first(t.usable, func(b *api.Backup) bool { return b.Target == t.spec.GetTarget() })
 }
 
-// lastChecked returns the backup that has the latest check, or nil.
+// lastChecked returns the backup that was last restored for a check, or nil.
 func lastChecked(backups []*api.Backup) (last *api.Backup) {
 	for _, b := range backups {
-		if b.Check != nil && (last == nil || b.Check.At.AsTime().After(last.Check.At.AsTime())) {
+		if b.Check != nil && !b.Check.OfRepository &&
+			(last == nil || b.Check.At.AsTime().After(last.Check.At.AsTime())) {
 			last = b
 		}
 	}

@@ -105,6 +105,9 @@ const maxWorkText = 4 << 10
 // maxRemaining is the most ids of snapshots in a report that the log gets.
 const maxRemaining = 10_000
 
+// maxWorkDetails is the most bytes that the log gets of a folder's attributes and a repository's damage.
+const maxWorkDetails = 256 << 10
+
 // checkedWork returns a node's work as it is stored.
 func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *api.BackupWork {
 	w := proto.CloneOf(reported)
@@ -118,12 +121,15 @@ func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *a
 	case w.TakenAt == nil:
 		w.TakenAt = run.CreatedAt
 	}
+	if proto.Size(w.Root)+proto.Size(w.Damage) > maxWorkDetails {
+		w.Snapshot, w.Root, w.Damage, w.Error = "", nil, nil, "the node's report is too large"
+	}
 	// Backups that the list lacks are given up, so a part of it would be worse than none.
 	if !slices.Contains(w.Remaining, w.Snapshot) || slices.ContainsFunc(w.Remaining, isInvalidID) {
 		w.Remaining = nil
 	} else if len(w.Remaining) > maxRemaining {
 		w.Snapshot, w.Remaining = "", nil
-		w.Error = "the repository has lost the previous backup, and has too many snapshots to check the others; " +
+		w.Error = "the repository has lost a backup, and has too many snapshots to check the others; " +
 			"remove the lost one with `orch backup rm`"
 	}
 	// Schedules, retention and alerts rely on this time, and the node's clock may be wrong.

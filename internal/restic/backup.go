@@ -26,7 +26,8 @@ type BackupOptions struct {
 	// unchanged all the same.
 	Linked bool
 	// Untrusted says that someone else may change the folder meanwhile. restic opens files by their paths, so a folder
-	// that is replaced with a symbolic link would otherwise lead it to files of the host.
+	// that is replaced with a symbolic link would otherwise lead it to files of the host. Files that vanish are left
+	// out.
 	Untrusted bool
 }
 
@@ -63,7 +64,9 @@ func (r Repository) Backup(ctx context.Context, dir string, o BackupOptions) (Su
 			defer view.Close()
 			c.dir = view.Name()
 		}
-		return r.backup(ctx, c, o)
+		if s, err := r.backup(ctx, c, o); err != errEmptied {
+			return s, err
+		}
 	}
 	o.Progress = nil
 	s, err := r.BackupStream(ctx, emptyName, func(w io.Writer) error {
@@ -74,7 +77,10 @@ func (r Repository) Backup(ctx context.Context, dir string, o BackupOptions) (Su
 	return s, err
 }
 
-// backup saves what c names. It repeats c only after errors that come before restic reads its input.
+// errEmptied means that all files of a folder have vanished before restic could read them.
+var errEmptied = errors.New("the folder has become empty")
+
+// backup saves what c names. It repeats a stream only after errors that come before restic reads its input.
 func (r Repository) backup(ctx context.Context, c call, o BackupOptions) (Summary, error) {
 	if o.Parent != "" && !isID(o.Parent) {
 		return Summary{}, invalidID(o.Parent)
@@ -89,9 +95,23 @@ func (r Repository) backup(ctx context.Context, c call, o BackupOptions) (Summar
 	source, isBusy := c.args, c.isBusy
 	c.stdout = &lineWriter{line: out.add}
 	c.isBusy = func() bool { return out.advanced.Swap(false) || isBusy != nil && isBusy() }
+	var incomplete []string
 	try := func() error {
 		c.args = append(o.args(), source...)
-		_, err := r.write(ctx, c)
+		skipped := skippedFiles{dir: c.dirName}
+		if o.Untrusted {
+			c.take = skipped.take
+		}
+		out.summary.ID = ""
+		said, err := r.write(ctx, c)
+		switch {
+		case errors.Is(err, errIncomplete) && skipped.onlyGone():
+			return nil
+		case errors.Is(err, errIncomplete) && isID(out.summary.ID):
+			incomplete = append(incomplete, out.summary.ID)
+		case err != nil && o.Untrusted && !skipped.anyElse && said.find("snapshot is empty") != "":
+			return errEmptied
+		}
 		return err
 	}
 
@@ -108,13 +128,20 @@ func (r Repository) backup(ctx context.Context, c call, o BackupOptions) (Summar
 		s.ParentMissing, o.Parent = true, ""
 		err = try()
 	}
-	switch {
-	case errors.Is(err, errIncomplete) && isID(s.ID):
-		// It has no row, so nothing else would remove it, and `restic restore latest` would choose it.
-		if _, left := r.write(ctx, call{args: []string{"forget", s.ID}}); left != nil {
-			return Summary{}, fmt.Errorf("%w; the incomplete snapshot %.8s was not removed: %v", err, s.ID, left)
+	if len(incomplete) > 0 && c.stdin == nil {
+		// restic also says so if it has saved again what the parent has lost. Against the new snapshot, it only reads
+		// what is really missing.
+		o.Parent = s.ID
+		err = try()
+	}
+	if len(incomplete) > 0 {
+		// They have no rows, so nothing else would remove them, and `restic restore latest` would choose one unless a
+		// complete one has followed.
+		if _, left := r.write(ctx, call{args: append([]string{"forget"}, incomplete...)}); left != nil && err != nil {
+			err = fmt.Errorf("%w; the incomplete snapshots %.8s were not removed: %v", err, incomplete, left)
 		}
-		return Summary{}, err
+	}
+	switch {
 	case err != nil:
 		return Summary{}, err
 	case !isID(s.ID):
@@ -132,7 +159,8 @@ func (o BackupOptions) args() []string {
 		args = append(args, "--host="+o.Host)
 	}
 	if o.Parent != "" {
-		args = append(args, "--parent="+o.Parent)
+		// With a full id, restic 0.18 would take the snapshot from its cache, and not notice that the target lacks it.
+		args = append(args, "--parent="+o.Parent[:min(len(o.Parent), idLength-1)])
 	}
 	if o.Linked && o.Parent != "" {
 		args = append(args, "--ignore-ctime")
@@ -204,11 +232,11 @@ func (r Repository) fullID(ctx context.Context, id string) (string, error) {
 			return filepath.Base(found[0]), nil
 		}
 	}
-	out, _, err := r.output(ctx, "list", "snapshots")
+	all, err := r.IDs(ctx)
 	if err != nil {
 		return "", err
 	}
-	found := slices.DeleteFunc(strings.Fields(string(out)), func(s string) bool { return !strings.HasPrefix(s, id) })
+	found := slices.DeleteFunc(all, func(s string) bool { return !strings.HasPrefix(s, id) })
 	if len(found) != 1 {
 		return "", fmt.Errorf("restic has saved snapshot %s, but the repository lists %d with that id", id, len(found))
 	}
@@ -248,6 +276,7 @@ func (o *backupOutput) add(line []byte) {
 			o.progress(Progress{Done: m.BytesDone, Size: m.TotalBytes})
 		}
 	case "summary":
-		o.summary.ID, o.summary.Size, o.summary.Files, o.summary.Added = m.ID, m.Size, m.Files, m.Added
+		o.summary.ID, o.summary.Size, o.summary.Files = m.ID, m.Size, m.Files
+		o.summary.Added += m.Added // over all tries
 	}
 }

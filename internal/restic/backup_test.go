@@ -88,7 +88,9 @@ func TestEmptyFolder(t *testing.T) {
 
 func TestMissingParent(t *testing.T) {
 	r := local(t)
-	s, err := r.Backup(t.Context(), folder(t, someFiles), restic.BackupOptions{Parent: strings.Repeat("a", 64)})
+	lost := backUp(t, r, someFiles).ID // the cache keeps it
+	require.NoError(t, os.Remove(filepath.Join(r.URL, "snapshots", lost)))
+	s, err := r.Backup(t.Context(), folder(t, someFiles), restic.BackupOptions{Parent: lost})
 	require.NoError(t, err)
 	require.True(t, s.ParentMissing)
 	require.False(t, s.Recreated)
@@ -160,15 +162,6 @@ func TestMissingSnapshot(t *testing.T) {
 
 // The node's cache has the trees and the index, and must not hide their loss.
 func TestDamage(t *testing.T) {
-	rewrite := func(change func([]byte) []byte) func(string) error {
-		return func(path string) error {
-			b, _ := os.ReadFile(path)
-			os.Remove(path)
-			return os.WriteFile(path, change(b), 0o600)
-		}
-	}
-	flip := rewrite(func(b []byte) []byte { b[20] ^= 1; return b })
-	cut := rewrite(func(b []byte) []byte { return b[:20] })
 	for name, c := range map[string]struct {
 		files  string
 		damage func(path string) error
@@ -180,12 +173,7 @@ func TestDamage(t *testing.T) {
 			r := local(t)
 			s, err := r.BackupStream(t.Context(), restic.DumpName, writes(random(100_000)), restic.BackupOptions{})
 			require.NoError(t, err)
-			files := map[string]string{"index": glob(r, "index/*")[0]}
-			for _, pack := range glob(r, "data/*/*") {
-				info, _ := os.Stat(pack)
-				files[map[bool]string{true: "data", false: "tree"}[info.Size() > 50_000]] = pack
-			}
-			require.NoError(t, c.damage(files[c.files]))
+			require.NoError(t, c.damage(fileOf(r, c.files)))
 			err = r.Restore(t.Context(), s.ID, t.TempDir(), nil)
 			t.Log(err)
 			require.ErrorIs(t, err, restic.ErrDamaged)
@@ -201,7 +189,7 @@ func TestOneFileFailsARestore(t *testing.T) {
 	to := folder(t, map[string]string{"a/in the way": ""})
 	defer os.Chmod(filepath.Join(to, "a"), 0o755) // restic gives it the mode of the file
 	err := r.Restore(t.Context(), backUp(t, r, someFiles).ID, to, nil)
-	require.ErrorContains(t, err, "is a directory")
+	require.ErrorContains(t, err, "error for /a: ")
 	require.NotErrorIs(t, err, restic.ErrDamaged)
 }
 

@@ -54,6 +54,7 @@ var causes = []struct {
 		"if it has never had a backup, its creation was interrupted: delete its folder on the target"},
 	{ErrDamaged, lazyregexp.New(`ciphertext verification failed|not found in (repository|index)|[uU]nknown blob|` +
 		`invalid data returned|wrong data returned|does not match id|config file has zero size|` +
+		`blob <\S+> not found|Data seems to be missing|` +
 		`(Load\(<(data|index)/|StreamPack).*(` + notFound + `|too short|range is not satisfiable)`),
 		"`restic check --read-data` shows the extent"},
 }
@@ -134,7 +135,10 @@ func (m *messages) add(raw []byte) {
 	}
 	m.lines = append(m.lines, strings.ToValidUTF8(line, "?"))
 
-	if request, _, ok := strings.Cut(line, " returned error, retrying"); ok && isHopeless(line) {
+	request, _, isRetry := strings.Cut(line, " returned error, retrying")
+	if isRetry && strings.HasPrefix(request, "Stat(<config/") { // the first request, which restic 0.14 tries once
+		m.giveUp()
+	} else if isRetry && isHopeless(line) {
 		if m.retries == nil {
 			m.retries = map[string]int{}
 		}
@@ -154,26 +158,34 @@ func isHopeless(line string) bool {
 	return false
 }
 
-// plain returns the text of a line, which may be JSON. restic 0.14 encodes the fields of Go's errors.
-func plain(line []byte) string {
-	var m struct {
-		Type          string `json:"message_type"`
-		Message, Item string
-		Error         struct {
-			Message string
-			Err     syscall.Errno
-		}
+// message is a line of JSON on restic's standard error.
+type message struct {
+	Type                  string `json:"message_type"`
+	Message, Item, During string
+	Error                 struct {
+		Message string
+		Err     syscall.Errno
 	}
+}
+
+// reason returns the text of the error. restic 0.14 encodes the fields of Go's errors, and many have none.
+func (m message) reason() string {
+	if m.Error.Err != 0 {
+		return m.Error.Err.Error()
+	}
+	return m.Error.Message
+}
+
+// plain returns the text of a line, which may be JSON.
+func plain(line []byte) string {
+	var m message
 	if json.Unmarshal(line, &m); m.Type == "" {
 		return string(line)
 	}
-	if m.Error.Err != 0 {
-		m.Error.Message = m.Error.Err.Error()
-	}
 	if m.Item != "" {
-		return strings.TrimSuffix(fmt.Sprintf("error for %s: %s", m.Item, m.Error.Message), ": ")
+		return strings.TrimSuffix(fmt.Sprintf("error for %s: %s", m.Item, m.reason()), ": ")
 	}
-	return cmp.Or(m.Message, m.Error.Message)
+	return cmp.Or(m.Message, m.reason())
 }
 
 // find returns the last line that has a text, or "".

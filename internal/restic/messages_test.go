@@ -41,3 +41,21 @@ func TestErrorsHaveNoSecretsAndNoEscapes(t *testing.T) {
 	require.EqualError(t, m.explain(1, errors.New("exit status 1")),
 		"restic has failed: exit status 1 (restic: the server says [2J [secret])")
 }
+
+// The forms are those of internal/ui/backup/json.go in the sources of restic 0.14 and 0.18.
+func TestOnlyFilesThatAreGoneMayBeLeftOut(t *testing.T) {
+	for fields, want := range map[string]bool{
+		`"item":".","error":{"Op":"lstat","Err":2}`:                          true,
+		`"item":".","error":{"message":"open .: no such file or directory"}`: true,
+		`"item":"gone","error":{}`:                                           true,
+		`"item":".","error":{}`:                                              false,
+		`"item":"caf\ufffd","error":{}`:                                      false,
+		`"item":"gone","error":{"Op":"read","Err":5}`:                        false,
+	} {
+		s := skippedFiles{dir: t.TempDir()}
+		for _, fields := range []string{fields, `"item":"other","error":{"Err":2}`} {
+			s.take([]byte(`{"message_type":"error","during":"archival",` + fields + "}"))
+		}
+		require.Equal(t, want, s.onlyGone(), fields)
+	}
+}

@@ -71,6 +71,12 @@ func Version(ctx context.Context) (string, error) {
 	return parseVersion(string(out))
 }
 
+// CanRestoreSparse reports whether the host's restic can do RestoreSparse.
+func CanRestoreSparse(ctx context.Context) bool {
+	version, err := Version(ctx)
+	return err == nil && !strings.HasPrefix(version, "0.14.")
+}
+
 func parseVersion(out string) (string, error) {
 	var major, minor int
 	if _, err := fmt.Sscanf(out, "restic %d.%d", &major, &minor); err != nil {

@@ -12,7 +12,16 @@ import (
 // Restore writes the files of a snapshot into dir, which should be empty. Any error of any file fails it. progress may
 // be nil; it gets an estimate, without a size.
 func (r Repository) Restore(ctx context.Context, id, dir string, progress func(Progress)) error {
-	c := call{args: []string{"restore", "--target=" + dir, id}}
+	return r.restore(ctx, id, dir, progress)
+}
+
+// RestoreSparse is like Restore, but leaves holes for long runs of zeros. See CanRestoreSparse.
+func (r Repository) RestoreSparse(ctx context.Context, id, dir string, progress func(Progress)) error {
+	return r.restore(ctx, id, dir, progress, "--sparse")
+}
+
+func (r Repository) restore(ctx context.Context, id, dir string, progress func(Progress), flags ...string) error {
+	c := call{args: append([]string{"restore", "--target=" + dir, id}, flags...)}
 	if progress != nil {
 		c.written = func(n uint64) { progress(Progress{Done: n}) }
 	}

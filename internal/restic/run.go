@@ -32,6 +32,8 @@ type call struct {
 	stdout  io.Writer    // nil: it is dropped
 	isBusy  func() bool  // whether there is progress that restic's traffic doesn't show
 	written func(uint64) // is told now and then how many bytes restic has written
+	// take sees each line of the standard error first. Those that it takes are no part of the messages.
+	take func(line []byte) bool
 }
 
 // run runs restic once, and returns its messages. If restic has failed, the error is a *failure.
@@ -49,7 +51,11 @@ func (r Repository) run(ctx context.Context, c call) (*messages, error) {
 		return said, err
 	}
 	var printed, complained atomic.Uint64
-	stderr := &lineWriter{line: said.add}
+	stderr := &lineWriter{line: func(line []byte) {
+		if c.take == nil || !c.take(line) {
+			said.add(line)
+		}
+	}}
 	cmd.Dir, cmd.Stderr = c.dir, counter{stderr, &complained}
 	if c.dirName != "" {
 		cmd.Env = append(cmd.Env, "PWD="+c.dirName)

@@ -19,6 +19,21 @@ func isID(s string) bool {
 
 func invalidID(s string) error { return fmt.Errorf("invalid id of a backup: %q", s) }
 
+func checkIDs(ids []string) error {
+	for _, id := range ids {
+		if !isID(id) {
+			return invalidID(id)
+		}
+	}
+	return nil
+}
+
+// IDs returns the ids of all snapshots on the target, whether or not they can be read.
+func (r Repository) IDs(ctx context.Context) ([]string, error) {
+	out, _, err := r.output(ctx, "list", "snapshots")
+	return slices.DeleteFunc(strings.Fields(string(out)), func(s string) bool { return !isID(s) }), err
+}
+
 // Snapshot is a snapshot in a repository.
 type Snapshot struct {
 	ID   string    `json:"id"`
@@ -49,13 +64,8 @@ func (r Repository) Snapshots(ctx context.Context) ([]Snapshot, error) {
 
 // Forget removes snapshots, and the data that only they have used. Those that are gone already are no error.
 func (r Repository) Forget(ctx context.Context, ids []string) error {
-	for _, id := range ids {
-		if !isID(id) {
-			return invalidID(id)
-		}
-	}
-	if len(ids) == 0 {
-		return nil
+	if err := checkIDs(ids); err != nil || len(ids) == 0 {
+		return err
 	}
 	hasPruned := false
 	said, err := r.write(ctx, call{
@@ -66,11 +76,17 @@ func (r Repository) Forget(ctx context.Context, ids []string) error {
 	})
 	switch {
 	case err != nil:
-		return err
 	case said.hasSkipped:
 		return said.explain(0, errors.New("it could not load all snapshots"))
 	case !hasPruned: // all were gone: an earlier call may have ended before it had pruned
 		_, err = r.write(ctx, call{args: []string{"prune"}})
+	}
+	if errors.Is(err, ErrDamaged) {
+		all, _ := r.IDs(ctx) // if these fail, restic's own words have to do
+		if broken, _ := r.Broken(ctx, all); len(broken) > 0 {
+			return fmt.Errorf("%w: restic frees no space while the backups %.8s lack data; remove them with "+
+				"`orch backup rm`, or with `restic forget` if orch doesn't list them", ErrDamaged, broken)
+		}
 	}
 	return err
 }

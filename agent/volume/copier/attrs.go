@@ -205,3 +205,26 @@ func (o object) setMtime(t instant) error {
 	}
 	return nil
 }
+
+// Xattrs returns the extended attributes of a folder itself, which include its ACLs, but not its label of SELinux.
+func Xattrs(path string) (map[string]string, error) {
+	top, err := openTop(path)
+	if err != nil {
+		return nil, err
+	}
+	defer top.close()
+	all, err := top.self().xattrs()
+	delete(all, selinuxLabel)
+	return all, failure("read", path, err)
+}
+
+// SetXattrs replaces them. It may change the folder's mode.
+func SetXattrs(path string, all map[string]string) error {
+	top, err := openTopToWrite(path)
+	if err != nil {
+		return err
+	}
+	defer top.close()
+	_, err = top.self().applyXattrs(all)
+	return failure("write to", path, err)
+}

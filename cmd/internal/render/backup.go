@@ -17,6 +17,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/state/phrase"
 	"orch/internal/bytesize"
 )
 
@@ -77,6 +78,10 @@ func FollowBackupRuns(cmd *cobra.Command, client clients.Cluster, runs []*api.Ba
 		if len(last.Run.Work.GetRemaining()) > 0 {
 			fmt.Fprintf(term.To(cmd.ErrOrStderr()), "Warning: target %s has lost earlier backups of %s; "+
 				"`orch backup ls %[2]s` lists those that are left.\n", run.Target, run.Subject)
+		}
+		if text := phrase.Damage(last.Run); text != "" {
+			fmt.Fprintf(term.To(cmd.ErrOrStderr()), "Warning: %s.\n", text)
+			failed = failed || len(last.Run.Work.Damage.Corrupt) > 0
 		}
 		if problem := p.end(last); problem != "" {
 			fmt.Fprintln(term.To(cmd.ErrOrStderr()), "orch: "+problem)

@@ -53,7 +53,10 @@ func (l *Loop) do(ctx context.Context, run *api.BackupRun, work *api.BackupWork)
 	defer os.RemoveAll(folder.Dir) // the next run reports what can't be removed
 	switch run.Kind {
 	case api.RunBackup:
-		return l.backUp(ctx, repo, folder, run, work)
+		_, err := repository.WithCheck(ctx, repo, run, func() (*api.BackupWork, error) {
+			return work, l.backUp(ctx, repo, folder, run, work)
+		})
+		return err
 	case api.RunVerify:
 		return l.verify(ctx, repo, folder, run.Backup, work)
 	default:

@@ -41,6 +41,11 @@ func runEvents(before, run *api.BackupRun) []*api.Event {
 	event := func(kind, message string) []*api.Event {
 		return []*api.Event{backupEvent(kind, run.Subject, run.Copy, run.Target, run.NodeName, message)}
 	}
+	var damaged []*api.Event
+	d := run.Work.GetDamage()
+	if d != nil && (len(d.Corrupt) == 0 || !slices.Equal(d.Corrupt, run.Backup.GetCorrupt())) {
+		damaged = event("damaged", phrase.Damage(run))
+	}
 	took := run.Work.GetTook().AsDuration().Round(100 * time.Millisecond)
 	switch why := phrase.Reason(run); {
 	case run.Outcome == api.OutcomeCancelled:
@@ -52,8 +57,10 @@ func runEvents(before, run *api.BackupRun) []*api.Event {
 	case run.Outcome == api.OutcomeFailed: // a type of its own, so that retries don't flood the webhooks
 		return event("failed_again", fmt.Sprintf("%s failed %d times in a row: %s", what, run.Failures+1, why))
 	case len(run.Work.GetRemaining()) > 0:
-		return event("lost", fmt.Sprintf("%s succeeded, but the target has lost earlier backups; "+
-			"`orch backup ls %s` lists those that are left", what, run.Subject))
+		return append(damaged, event("lost", fmt.Sprintf("%s succeeded, but the target has lost earlier backups; "+
+			"`orch backup ls %s` lists those that are left", what, run.Subject))...)
+	case damaged != nil:
+		return damaged
 	case run.Kind == api.RunVerify:
 		return event("verified", fmt.Sprintf("%s passed in %s%s", what, took, by(run.By)))
 	case run.Kind == api.RunBackup && (run.Subject != api.ClusterSubject || run.By != "" || run.Failures > 0):

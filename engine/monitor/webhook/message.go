@@ -24,6 +24,7 @@ var Important = []string{
 	"volume.move_waiting", "volume.move_failed", "volume.import_failed", "engine.damaged", "engine.rejoined",
 	"engine.repaired", "node.runtime_down", "node.runtime_up",
 	"backup.late", "backup.late_ended", "backup.failed", "backup.refuted", "backup.lost", "backup.other_writer",
+	"backup.damaged",
 }
 
 // ended are the types of events after which a release is a complete trace.

@@ -1,0 +1,63 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/internal/restic"
+)
+
+// maxCorrupt is how many corrupt files a check names. The one after their removal names the next.
+const maxCorrupt = 20
+
+// WithCheck does the RepositoryCheck of a run, if it has one, around the function that makes its backup. It adds what
+// it has found to that function's result.
+func WithCheck(
+	ctx context.Context, repo restic.Repository, run *api.BackupRun, backUp func() (*api.BackupWork, error),
+) (*api.BackupWork, error) {
+	c := run.RepositoryCheck
+	if c == nil {
+		return backUp()
+	}
+	var d restic.Damage
+	ids, err := repo.IDs(ctx)
+	if err == nil {
+		d, err = repo.Repair(ctx,
+			restic.Check{Part: c.Part, Parts: c.Parts, Whole: c.Whole, Corrupt: run.Backup.GetCorrupt()})
+	}
+	if err != nil && !errors.Is(err, restic.ErrNoRepository) {
+		return nil, err
+	}
+	d.Corrupt = d.Corrupt[:min(len(d.Corrupt), maxCorrupt)]
+	w, err := backUp()
+	if err != nil && len(d.Corrupt) > 0 {
+		err = fmt.Errorf("%w; move these corrupt files out of %s: %s", err, repo.URL, strings.Join(d.Corrupt, ", "))
+	}
+	if err != nil {
+		return w, err
+	}
+	if slices.ContainsFunc(slices.Concat(c.Whole, c.Broken), func(short string) bool {
+		return !slices.ContainsFunc(ids, func(id string) bool { return strings.HasPrefix(id, short) })
+	}) {
+		w.Remaining = append(ids, w.Snapshot)
+	}
+	if d.Found == "" {
+		return w, nil
+	}
+	damage := &api.RepositoryDamage{Found: d.Found, Corrupt: d.Corrupt}
+	if len(d.Corrupt) == 0 { // only now, because the backup may have saved what the earlier ones lack
+		if damage.Broken, err = repo.Broken(ctx, append([]string{w.Snapshot}, c.Whole...)); err != nil {
+			return nil, fmt.Errorf("cannot check the backups after a repair of the repository: %w", err)
+		}
+		if slices.Contains(damage.Broken, w.Snapshot) {
+			return nil, fmt.Errorf("%w even after a repair (restic: %s): check the target's disk",
+				restic.ErrDamaged, d.Found)
+		}
+	}
+	w.Damage = damage
+	return w, nil
+}

@@ -1,0 +1,87 @@
+package backup_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/backup"
+	"orch/engine/simulate"
+	"orch/internal/restic"
+)
+
+// report waits for the next scheduled backup or asks for a check, ends that run with some work, and returns it.
+func (w world) report(kind string, work *api.BackupWork) *api.BackupRun {
+	w.TargetFault("offsite", simulate.Hangs)
+	if kind == api.RunVerify {
+		w.must(w.RunBackup(&api.RunBackupRequest{Subject: data, Kind: kind}))
+		w.pass(0)
+	} else {
+		w.pass(w.status().NextAt.AsTime().Sub(w.Now))
+	}
+	run := proto.CloneOf(w.openRuns(kind)[0])
+	work.Step, work.Snapshot, work.TakenAt = run.Step, fmt.Sprintf("%08x", w.Now.Unix()), timestamppb.New(w.Now)
+	run.Work = work
+	w.must(w.ChangeBackups(&api.ChangeBackups{PutRuns: []*api.BackupRun{run}}, nil))
+	w.pass(0)
+	return run
+}
+
+func TestRepositoriesAreCheckedHourlyAndReadInAMonth(t *testing.T) {
+	const day = 24 * time.Hour
+	for every, want := range map[time.Duration]struct{ backups, checks, parts int }{
+		20 * time.Minute: {72, 24, 1}, day: {30, 30, 30}, 7 * day: {4, 4, 4},
+	} {
+		w := newWorld(t)
+		w.must(w.AddTarget("offsite", 30*day))
+		s, b := hourly()
+		b.Every = simulate.Duration(every)
+		w.run(s)
+		checks, read := 0, map[uint32]bool{}
+		for range want.backups {
+			w.pass(every)
+			c := w.status().Runs[0].RepositoryCheck
+			if c != nil {
+				checks++
+			}
+			if c.GetParts() > 0 {
+				require.False(t, read[c.Part] || c.Part < 1 || c.Part > c.Parts, c)
+				read[c.Part] = true
+			}
+		}
+		require.Equal(t, []int{want.checks, want.parts}, []int{checks, len(read)}, every)
+	}
+}
+
+func TestFromARefutationToARepairedRepository(t *testing.T) {
+	w := newWorld(t)
+	s, b := hourly()
+	b.Keep.Hourly = 24
+	w.run(s)
+	backUp := func(work *api.BackupWork) *api.RepositoryCheck { return w.report(api.RunBackup, work).RepositoryCheck }
+	w.report(api.RunVerify, &api.BackupWork{Refuted: true, Error: "job check failed"})
+	require.Zero(t, backUp(&api.BackupWork{}).Parts, "the repository isn't to blame")
+	w.report(api.RunVerify, &api.BackupWork{})
+	backUp(&api.BackupWork{})
+	old := w.report(api.RunVerify, &api.BackupWork{Refuted: true, Error: restic.ErrDamaged.Error()}).Backup
+	require.Contains(t, w.status().Advice, "`orch backup run app/data` repairs it")
+
+	corrupt := &api.RepositoryDamage{Found: "wrong", Corrupt: []string{"data/ab/abcd"}}
+	require.EqualValues(t, 1, backUp(&api.BackupWork{Damage: corrupt}).Parts)
+	require.EqualValues(t, 1, backUp(&api.BackupWork{Error: "it took too long"}).Parts)
+	require.Zero(t, backUp(&api.BackupWork{}).Parts)
+	require.Equal(t, api.BackupRefuted, w.status().State)
+	require.Contains(t, w.status().Problem, "data/ab/abcd")
+
+	backUp(&api.BackupWork{Damage: &api.RepositoryDamage{Found: "gone", Broken: []string{old.ShortID()}}})
+	require.Equal(t, api.BackupOK, w.status().State)
+	c := backUp(&api.BackupWork{})
+	require.Zero(t, c.Parts)
+	require.Equal(t, []string{old.ShortID()}, c.Broken)
+	require.Len(t, c.Whole, len(backup.Usable(w.view(), data))-2)
+}
