@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/state"
 )
@@ -54,6 +56,10 @@ func (d *Dispatcher) backupOrder(v state.View, run *api.BackupRun, t *api.Backup
 	if t.ReadOnly && v.Node(run.NodeId).GetFacts().GetCommandSet() < knowsReadOnly {
 		return nil, fmt.Errorf("node %q runs an older orch, which would write to the target during a rehearsal: "+
 			"upgrade it", run.NodeName)
+	}
+	if dump := run.Spec.GetDump(); len(dump) > 0 {
+		o.Run = proto.CloneOf(run)
+		o.Run.Spec.Dump = currentPreset(dump)
 	}
 	var err error
 	if o.Repository, err = d.Repository(t, run.Subject); err != nil {

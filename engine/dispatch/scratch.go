@@ -39,6 +39,7 @@ func (a assigner) addScratchTasks(o *api.BackupOrder) error {
 		if o.Load = was.Restore; declared.GetConsistency() == api.ConsistencyDump {
 			o.Load = declared.Restore
 		}
+		o.Load = currentPreset(o.Load)
 		if o.Loader, err = a.scratchTask(svc, names); err != nil {
 			return err
 		}

@@ -107,7 +107,8 @@ def _check_job(name, image, command, settings):
     where = {"image": image, "entrypoint": command} if image else {"runtime": "process", "command": command}
     return job(name, **dict(dict(where, on_demand = True, timeout = "1h"), **settings))
 
-# The variables are those of the official image: https://github.com/docker-library/postgres, docker-entrypoint.sh.
+# These three texts are stored in releases and backups, and must never change. Only engines of 0.1.0 have them run as
+# they are; later ones recognize them, and send nodes the scripts in engine/dispatch/postgres instead.
 _POSTGRES_CLIENT = """set -e
 export PGUSER="${1:-${PGUSER:-${POSTGRES_USER:-postgres}}}"
 [ -z "$2" ] || export PGHOST="$2"
@@ -117,14 +118,8 @@ export PGUSER="${1:-${PGUSER:-${POSTGRES_USER:-postgres}}}"
 [ -n "$PGPASSWORD" ] || [ -z "$POSTGRES_PASSWORD" ] || export PGPASSWORD="$POSTGRES_PASSWORD"
 """
 
-# With --clean, the dump replaces what the image has created in the empty volume.
 _POSTGRES_DUMP = _POSTGRES_CLIENT + "exec pg_dumpall --no-password --clean --if-exists --quote-all-identifiers"
 
-# The official image sets PG_MAJOR. Its temporary server has these two settings on its command line.
-#
-# A dump drops and creates all roles before its first \connect, which fails for the one that loads it and for the one
-# that initdb has created. Those lines are left out, so that any other error can stop the load. The last query shows
-# that psql has got all of its input.
 _POSTGRES_LOAD = _POSTGRES_CLIENT + r"""
 sql() { psql --no-password --no-psqlrc -qAt -v ON_ERROR_STOP=1 -d postgres "$@"; }
 temporary="SELECT count(*) = 2 FROM pg_settings
@@ -159,9 +154,12 @@ def postgres_dump(user = None, host = None, port = None):
     read from its PGPASSWORD, POSTGRES_PASSWORD or POSTGRES_PASSWORD_FILE. A dump has no
     configuration files, so changes to postgresql.conf in the volume aren't restored.
 
+    Dumps and loads wait for the init scripts of the official image. A load replaces the
+    databases and roles that those have created.
+
     Args:
-      user: a superuser that also exists in a new database. None means the task's PGUSER or
-        POSTGRES_USER, or else "postgres".
+      user: a superuser that also exists in a new database. None means the task's PGUSER,
+        POSTGRES_USER or POSTGRES_USER_FILE, or else "postgres".
       host: the folder of the server's socket, or "127.0.0.1". None means the default of psql.
       port: the server's port. None means the default of psql.
     """
