@@ -181,6 +181,7 @@ func (p *pass) plan(s *subject) {
 	for _, t := range s.tracks {
 		p.scheduleBackup(t)
 		p.scheduleCheck(t)
+		p.scheduleLoad(t)
 	}
 	p.scheduleForget(s)
 	p.trim(s)

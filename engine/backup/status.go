@@ -151,6 +151,9 @@ func (t *track) neglect(v state.View, now time.Time) (problem, advice string) {
 			return problem, "run `orch backup verify " + t.id + "`"
 		}
 	}
+	if why := t.whyUnproven(); why != "" {
+		return "no dump has been loaded yet: " + why, "fix the cause, then run `orch backup verify " + t.id + "`"
+	}
 	// The target fills up if this goes on.
 	last := t.lastLike(&api.BackupRun{Kind: api.RunForget, Target: t.spec.Target})
 	if last.GetOutcome() == api.OutcomeFailed && last.Failures >= 2 {
