@@ -39,6 +39,14 @@ func (n *Node) backup(ctx context.Context, o *api.BackupOrder, progress progress
 	if _, err := restic.Version(ctx); err != nil { // before any task is disturbed
 		return nil, err
 	}
+	if err := n.checkHasFiles(ctx, run); err != nil {
+		return nil, err
+	}
+	if run.Failures > 0 && run.Spec.GetConsistency() == api.ConsistencyPause {
+		if err := n.reach(ctx, o, progress); err != nil {
+			return nil, err
+		}
+	}
 	switch c := run.Spec.GetConsistency(); {
 	case run.Step == api.BackupCopy:
 		return n.inTurn(ctx, o, progress, n.warm)
@@ -51,6 +59,12 @@ func (n *Node) backup(ctx context.Context, o *api.BackupOrder, progress progress
 	default:
 		return nil, fmt.Errorf("its agent can't do step %q of a backup with consistency %q", run.Step, c)
 	}
+}
+
+// reach returns an error unless the target would take a backup now, so that no task is disturbed in vain.
+func (n *Node) reach(ctx context.Context, o *api.BackupOrder, progress progressFunc) error {
+	progress("reaching the target", 0, 0)
+	return n.repositoryOf(o).Reach(ctx)
 }
 
 // backUpPaused takes a local snapshot, for whose last pass the writers are frozen, and uploads that.

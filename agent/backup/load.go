@@ -72,11 +72,16 @@ func (l *loader) attempt(ctx context.Context, listening bool) error {
 		return fmt.Errorf("cannot load backup %s into service %s with its restore command: %w",
 			b.ShortID(), service, err)
 	}
+	seen := t.Started()
+	err = hiddenData(l.order.Run, l.order.Loader.Spec, l.data.Volume, seen.Unmounted, seen.Processes.PID)
+	if err != nil {
+		return err
+	}
 	l.progress("stopping "+service, b.Size, b.Size)
 	if err := t.Stop(ctx); err != nil {
 		return fmt.Errorf("service %s has loaded the dump, but may not have saved it: %w", service, err)
 	}
-	return nil
+	return l.checkLoaded(seen.Unmounted)
 }
 
 func startsListening(ctx context.Context, t *scratch.Task) bool {

@@ -45,11 +45,14 @@ func (n *Node) releaseCopies() {
 
 // The steps of the consistency "stop" follow. The engine stops the writers after warm, and starts them after lastPass.
 
-// warm copies while the tasks run, and then runs `before`.
+// warm copies while the tasks run, reaches the target, and then runs `before`.
 func (n *Node) warm(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
 	_, c, err := n.localCopy(ctx, o.Run, progress)
 	if err == nil {
 		err = c.Warm(ctx)
+	}
+	if err == nil {
+		err = n.reach(ctx, o, progress)
 	}
 	if err != nil {
 		return nil, err

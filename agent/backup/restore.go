@@ -28,6 +28,9 @@ func (n *Node) restore(ctx context.Context, o *api.BackupOrder, progress progres
 		return nil, err
 	}
 	defer space.Close()
+	if err := n.checkNotHidden(o.Run, o.Run.Backup.GetSpec().GetService()); err != nil {
+		return nil, err
+	}
 	folder, mark, err := n.claimIncoming(ctx, o.Run)
 	if err != nil {
 		return nil, err

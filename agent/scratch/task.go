@@ -74,6 +74,9 @@ func (s *Space) start(ctx context.Context, as *api.Assignment, data Data, progre
 	return &Task{runtime: runtime, t: t, ports: as.Ports, started: started}, err
 }
 
+// Started returns what the runtime has observed when it started the task.
+func (t *Task) Started() task.Observed { return t.started }
+
 // Wait waits until the task ends, and returns an error unless it exits with 0. timeout is how long it may run; 0: until
 // ctx ends.
 func (t *Task) Wait(ctx context.Context, timeout time.Duration) error {

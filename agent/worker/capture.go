@@ -15,6 +15,8 @@ import (
 type Wanted struct {
 	Task           *task.Task // the caller must not modify it
 	Running, Ready bool
+	Unmounted      []string // as in task.Observed
+	PID            int      // as in task.Processes
 }
 
 // Wanted returns the tasks of a service that run or may start, by id. Right after the agent's start, their states are
@@ -30,7 +32,8 @@ func (w *Worker) Wanted(stack, service string) (all []Wanted) {
 		running := a.status.State == api.TaskState_TASK_STATE_RUNNING
 		starts := !ended(a.status) && !a.k.Hold && !a.k.Removed && a.k.Desired == api.TaskDesired_TASK_DESIRED_RUN
 		if running || starts {
-			all = append(all, Wanted{a.t, running, running && starts && a.status.Ready})
+			ready := running && starts && a.status.Ready
+			all = append(all, Wanted{a.t, running, ready, a.status.ImageVolumes, a.processes.PID})
 		}
 		a.mu.Unlock()
 	}

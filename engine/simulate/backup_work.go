@@ -72,7 +72,7 @@ func (k *worker) next() (at time.Time) {
 
 // usesTarget reports whether a run's step needs its target.
 func usesTarget(run *api.BackupRun) bool {
-	return run.Kind != api.RunSnapshot && (run.Step == api.BackupRunning || run.Step == api.BackupUpload)
+	return run.Kind != api.RunSnapshot && run.Step != api.BackupStop && run.Step != api.BackupLastPass
 }
 
 // begin reads the volume if the step does that, and works out how long it takes.

@@ -58,6 +58,7 @@ func TestS3Faults(t *testing.T) {
 			switch c.fault {
 			case restictest.Full:
 				require.Equal(t, someFiles, restored(t, r, id), "a full target can be read")
+				require.ErrorContains(t, r.Reach(t.Context()), "the target is full")
 			case restictest.Hanging:
 				write := writes(random(unbuffered))
 				_, err := impatient.BackupStream(t.Context(), "dump", write, restic.BackupOptions{})

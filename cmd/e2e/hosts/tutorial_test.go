@@ -88,11 +88,7 @@ func (l *laptop) loadImages(page string) (postgres string) {
 			w.Fatalf("%s: %v\n%s", args, err, out)
 		}
 	}
-	servers, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres") // the pattern is valid
-	if len(servers) == 0 {
-		e2e.Requires(w.T, "/usr/lib/postgresql/VERSION/bin/postgres")
-	}
-	installed := filepath.Dir(filepath.Dir(servers[len(servers)-1]))
+	installed := installedPostgres(w.T)
 	postgres = "postgres:" + filepath.Base(installed)
 	first := "unix://" + w.Hosts[0].Docker
 	docker(first, "sh", "-e", "testdata/postgres-image.sh", postgres, installed)

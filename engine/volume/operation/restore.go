@@ -68,11 +68,33 @@ func groupToReplace(v state.View, r RestoreRequest) (group, *api.Node, error) {
 		return g, nil, fmt.Errorf("a global service uses it, so it stays on node %q: restore it there, or fill "+
 			"another volume with --as", source.Name)
 	}
+	// Only the task's own node can see whether it has data there. For a dump, the task that loads it shows that.
+	if path := hiddenBy(v, row); path != "" && r.Backup.Spec.GetConsistency() != api.ConsistencyDump {
+		return g, nil, fmt.Errorf("the image's VOLUME %s hides a part of it, and any data there is deleted with the "+
+			"task: restore it without --node, which checks that first", path)
+	}
 	g.rows = []*api.Volume{row}
 	target, err := firstFit(v, r.Node, "", func(n *api.Node) error {
 		return cmp.Or(checkTarget(v, g, n), checkRestic(n))
 	})
 	return g, target, err
+}
+
+// hiddenBy returns a VOLUME of a live task's image that lies inside the task's mount of a row, or "".
+func hiddenBy(v state.View, row *api.Volume) string {
+	for _, slot := range row.Slots {
+		for _, t := range v.TasksIn(slot) {
+			for _, m := range v.Service(t.ServiceId).GetSpec().GetTask().GetMounts() {
+				isRow := m.Type == api.MountVolume && (m.Source == row.Name() || api.PerTask(m.Source))
+				for _, path := range t.Status.GetImageVolumes() {
+					if isRow && state.Live(t) && strings.HasPrefix(path, strings.TrimSuffix(m.Target, "/")+"/") {
+						return path
+					}
+				}
+			}
+		}
+	}
+	return ""
 }
 
 // groupToCreate returns the group of a new row, and its node: preferably the one where the backup was made.
