@@ -86,7 +86,7 @@ func TestARestoreOnlyEmptiesTheFolderThatItHasClaimed(t *testing.T) {
 	o = h.reading(api.RunRestore, b, "")
 	h.fails(o, "its operation has ended")
 	huge := proto.CloneOf(b)
-	huge.Size = 1 << 60
+	huge.Size, huge.Allocated = 1<<60, 1<<59
 	h.verdict(h.reading(api.RunVerify, huge, ""), false, "must stay free")
 }
 

@@ -24,7 +24,9 @@ func TestResticAloneRestoresABackup(t *testing.T) {
 	require.Equal(t, restic.Summary{ID: s.ID, Size: 11, Files: 3, Added: s.Added}, s)
 	all, err := r.Snapshots(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []restic.Snapshot{{ID: s.ID, Time: at.UTC(), Host: "n1", Tags: []string{"run=7"}}}, all)
+	require.Equal(t, []restic.Snapshot{
+		{ID: s.ID, Time: at.UTC(), Host: "n1", Tags: []string{"run=7"}, Paths: []string{dir}},
+	}, all)
 
 	to := t.TempDir()
 	cmd := exec.Command("restic", "--no-cache", "-r", r.URL, "restore", s.ID, "--target", to)

@@ -48,7 +48,8 @@ var causes = []struct {
 	{errDown, lazyregexp.New(`(?i)dial tcp|connection (refused|reset|lost|closed|timed out)|no route to host|` +
 		`i/o timeout|resolve hostname|Service (Unavailable|is unable)|Bad Gateway|` +
 		`ssh command exited|start the sftp session`), ""},
-	{ErrNoRepository, lazyregexp.New(`unable to open config file: .*` + notFound + `|repository does not exist`), ""},
+	{ErrNoRepository, lazyregexp.New(`(unable to open config file: |^Stat\(<config/).*` + notFound +
+		`|repository does not exist`), ""},
 	{ErrNoSnapshot, lazyregexp.New(`no matching ID found|(Load\(<snapshot/|failed to find snapshot).*` + notFound), ""},
 	{ErrDamaged, lazyregexp.New(`config or key \w+ is damaged|repository already contains keys`),
 		"if it has never had a backup, its creation was interrupted: delete its folder on the target"},
