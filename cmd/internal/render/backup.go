@@ -175,6 +175,8 @@ func (p *backupProgress) end(s *api.BackupRunStatus) (problem string) {
 	case run.Kind == api.RunVerify:
 		fmt.Fprintf(p.out, "Backup %s was restored in %s. No job has checked its content.\n",
 			run.Backup.ShortID(), Elapsed(run.Work.GetTook()))
+	case len(b.GetCorrupt()) > 0:
+		fmt.Fprintf(p.out, "Backup %s was saved, but its restore may fail.\n", b.ShortID())
 	default:
 		paused := ""
 		if b.GetPaused().AsDuration() > 0 {
