@@ -79,6 +79,8 @@ type Agent struct {
 
 	keeping   sync.Mutex
 	isEvicted bool
+	evict     wake.Signal   // ends the session
+	detached  chan struct{} // closed when the session has ended for good
 
 	stale     wake.Signal // the facts may have changed
 	connected atomic.Bool // it has a session
@@ -89,7 +91,7 @@ type Agent struct {
 
 // New returns an agent, which Run starts.
 func New(cfg Config) (*Agent, error) {
-	a := &Agent{cfg: cfg, engines: engines.New(cfg.TLS, cfg.Engines)}
+	a := &Agent{cfg: cfg, engines: engines.New(cfg.TLS, cfg.Engines), detached: make(chan struct{})}
 	a.plane = dataplane.New(dataplane.Config{
 		NodeID: cfg.NodeID, Name: cfg.Name, Cluster: cfg.Cluster, Dir: cfg.Dir, Address: cfg.Address, Peers: cfg.Peers,
 		RemoteDocker: !docker.Local(), Changed: a.stale.Set, Logger: cfg.Logger,
@@ -175,12 +177,18 @@ func (a *Agent) Run(ctx context.Context) error {
 		// When an engine's host dies, nothing else closes the connection.
 		HTTP2: &http.HTTP2Config{SendPingTimeout: api.PingAfter, PingTimeout: 2 * time.Second},
 	}
-	return session.Run(ctx, session.Config{
+	attached, detach := context.WithCancel(ctx)
+	defer detach()
+	work.Go(func() { a.evict.Each(attached, detach) })
+	_ = session.Run(attached, session.Config{ // its only error is that of the context
 		NodeID: a.cfg.NodeID, Name: a.cfg.Name, Client: &http.Client{Transport: transport}, Engines: a.cfg.Engines,
 		Worker: a.worker, Network: a.plane, Volumes: a.volumes, Backups: a.backups, Answer: a.answer,
 		Requests: a.plane, Facts: facts, Observed: a.plane.Observed,
 		Membership: a.cfg.Membership, Refused: a.cfg.Refused, Connected: a.connected.Store, Logger: a.cfg.Logger,
 	})
+	close(a.detached)
+	<-ctx.Done()
+	return ctx.Err()
 }
 
 // keptImages asks the leader which images this node must not remove.
@@ -207,8 +215,14 @@ const dialWithin = time.Second
 // Bare reports whether this node has no tasks, no resources of earlier ones, and no service that it may wake.
 func (a *Agent) Bare() bool { return a.worker.Bare() }
 
-// Evict stops and removes all tasks, whatever the engine has assigned.
-func (a *Agent) Evict() {
+// Evict ends the session for good, and starts to stop and remove all tasks. With a session, the engine would assign
+// new ones, and take the others for running.
+func (a *Agent) Evict(ctx context.Context) {
+	a.evict.Set()
+	select {
+	case <-a.detached:
+	case <-ctx.Done():
+	}
 	a.keeping.Lock()
 	defer a.keeping.Unlock()
 	a.isEvicted = true

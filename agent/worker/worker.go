@@ -187,6 +187,7 @@ func (w *Worker) Assign(m *api.Assignments) {
 		}
 	}
 	if m.Full {
+		maps.DeleteFunc(w.next, func(id string, _ *api.Assignment) bool { return !listed[id] })
 		for id, a := range w.actors {
 			if !listed[id] {
 				a.remove()

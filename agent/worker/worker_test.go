@@ -498,6 +498,19 @@ func TestKeep(t *testing.T) {
 	})
 }
 
+// A task that waits for an earlier one with its id doesn't start once it is no longer assigned.
+func TestRemoveAWaitingTask(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.assign(true, as("a"))
+		again := as("a", func(a *api.Assignment) { a.CreatedAt = timestamppb.Now() })
+		r.w.Assign(&api.Assignments{Tasks: []*api.Assignment{again}})
+		r.assign(true)
+		if len(r.rt.things) != 0 || !r.w.Bare() {
+			t.Errorf("calls: %q", r.rt.calls)
+		}
+	})
+}
+
 func TestRemove(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.assign(true, as("a"), as("b", func(a *api.Assignment) { a.Stack = "other" }))

@@ -75,21 +75,20 @@ func (h host) LeaveCluster(
 	if d.folder.Membership() == nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("this host is in no cluster"))
 	}
+	response := &api.LeaveClusterResponse{}
 	if err := d.requestLeave(ctx, r.Msg.AbandonVolumes); err != nil {
 		if !r.Msg.Force {
 			return nil, err
 		}
 		d.log.Warn("leaving without the cluster's consent", "error", err)
+		response.Refusal = err.Error()
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
-	defer cancel()
 	d.startLeaving()
-	if err := d.stopTasks(ctx); err != nil {
+	// The response is still sent: Close waits for requests in progress.
+	if err := d.depart(); err != nil {
 		return nil, err
 	}
-	// The response is still sent: Close waits for requests in progress.
-	d.finish()
-	return connect.NewResponse(&api.LeaveClusterResponse{}), nil
+	return connect.NewResponse(response), nil
 }
 
 // requestTimeout bounds a request to the cluster to remove this node.

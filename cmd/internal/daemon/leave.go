@@ -10,6 +10,7 @@ import (
 	"orch/agent/dataplane"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
+	"orch/internal/wake"
 )
 
 // Left removes what is left of the cluster on this host if err, the result of
@@ -64,14 +65,7 @@ func (d *Daemon) refused(reason string) {
 		if !d.startLeaving() {
 			return // it is leaving already
 		}
-		go func() { // ends when the tasks have stopped
-			ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
-			defer cancel()
-			if err := d.stopTasks(ctx); err != nil {
-				d.log.Error("cannot stop all tasks before leaving the cluster", "error", err)
-			}
-			d.finish()
-		}()
+		go func() { _ = d.depart() }() // ends when the tasks have stopped, and logs its error
 	}
 }
 
@@ -86,23 +80,22 @@ func (d *Daemon) startLeaving() bool {
 	return true
 }
 
-// stopTasks stops this host's tasks and waits until they have ended.
-func (d *Daemon) stopTasks(ctx context.Context) error {
+// depart stops this host's tasks, and then ends Run, even if some don't stop: the agent has no way back.
+func (d *Daemon) depart() error {
+	defer d.finish()
 	d.mu.Lock()
 	a := d.agent
 	d.mu.Unlock()
 	if a == nil {
 		return nil
 	}
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for range 2 { // an engine that doesn't know yet may assign new ones meanwhile
-		for a.Evict(); !a.Bare(); {
-			select {
-			case <-ctx.Done():
-				return fmt.Errorf("tasks still run: %w", ctx.Err())
-			case <-tick.C:
-			}
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+	defer cancel()
+	for a.Evict(ctx); !a.Bare(); {
+		if !wake.Sleep(ctx, 20*time.Millisecond) {
+			d.log.Error("leaving the cluster, although not all tasks have stopped")
+			return fmt.Errorf("this host has left its cluster, but not all of its tasks have stopped within %s: "+
+				"`docker ps --filter label=orch.cluster` and `pgrep -a orch-shim` list them", leaveTimeout)
 		}
 	}
 	return nil

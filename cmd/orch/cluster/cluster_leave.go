@@ -32,14 +32,20 @@ on the last engine loses the cluster's stacks, releases and secrets for good.`,
 				return err
 			}
 			m := membership(dir)
-			if o.force && isLastEngine(cmd.Context(), dir, m) {
+			isLast := o.force && isLastEngine(cmd.Context(), dir, m)
+			if isLast {
 				question := fmt.Sprintf("This host is the last engine of cluster %q: with it, all stacks, releases "+
 					"and secrets are lost for good. Leave?", m.ClusterName)
 				if err := cli.Confirm(cmd, yes, question); err != nil {
 					return err
 				}
 			}
-			return cli.Report(cmd, o.leave(cmd), "This host has left cluster %q.", m.GetClusterName())
+			err = cli.Report(cmd, o.leave(cmd), "This host has left cluster %q.", m.GetClusterName())
+			if err == nil && !o.wasRemoved && !isLast {
+				fmt.Fprintf(cmd.ErrOrStderr(), "The cluster may still list it as a node that is down: remove it "+
+					"there with `orch node rm %s`.\n", m.GetName())
+			}
+			return err
 		},
 	}
 	o.flags(cmd)
@@ -48,7 +54,10 @@ on the last engine loses the cluster's stacks, releases and secrets for good.`,
 }
 
 // leaveOptions are the flags of `orch cluster leave` and `orch host leave`.
-type leaveOptions struct{ force, abandonVolumes bool }
+type leaveOptions struct {
+	force, abandonVolumes bool
+	wasRemoved            bool // leave sets it if the cluster has removed the node
+}
 
 func (o *leaveOptions) flags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.force, "force", false, "proceed even if the cluster refuses or is unreachable")
@@ -86,9 +95,11 @@ func (o *leaveOptions) leave(cmd *cobra.Command) error {
 	}
 	_, host := clients.SocketClients(dir)
 	request := &api.LeaveClusterRequest{Force: o.force, AbandonVolumes: o.abandonVolumes}
-	if _, err := host.LeaveCluster(cmd.Context(), connect.NewRequest(request)); err != nil {
+	r, err := host.LeaveCluster(cmd.Context(), connect.NewRequest(request))
+	if err != nil {
 		return err
 	}
+	o.wasRemoved = r.Msg.Refusal == ""
 	return local.WaitDaemonExit(cmd.Context(), dir)
 }
 
