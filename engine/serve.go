@@ -65,7 +65,8 @@ func (e *Engine) handlers() {
 		Enroll: enroll, Engines: e, NodeID: e.id, Tunnels: tunnels, Metrics: exporter.Text,
 		Notify: notify, CommitStall: e.store.Stalled, Images: e.images, Logger: e.cfg.Logger,
 		Followed: e.dispatcher.Followed, Scaling: e.scaling.Describe,
-	}, compression, onlyLarge, audited, limited, connect.WithInterceptors(clusterapi.Worded{})))
+	}, compression, onlyLarge, audited, limited,
+		connect.WithInterceptors(clusterapi.Worded{}, clusterapi.NameEngines(e.store.View))))
 	anywhere := &leaderproxy.Forwarder{
 		Local: mux, View: e.store.View, Leads: e.serving.Load, Leader: e.otherLeader, Why: e.whyNoLeader,
 		Stalled: e.isStalled, Transport: e.peers, Logger: e.cfg.Logger,

@@ -58,10 +58,12 @@ func dialSaved(name string, c *Context) (Cluster, *renewer, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot use context %q: %w", name, err)
 	}
-	h := pool(creds.Engines, wallet)
+	engines := &knownEngines{context: name, key: c.Key, all: creds.Engines}
+	h := enginepool.New(engines.addresses, wallet.Client(ca.ProtoHTTP))
+	options := connect.WithClientOptions(connect.WithInterceptors(engines.interceptor()), ClientOptions())
 	r := &renewer{name: name, saved: c, key: key, wallet: wallet, http: h}
-	r.client = apiconnect.NewClusterServiceClient(h, enginepool.URL, ClientOptions())
-	return apiconnect.NewClusterServiceClient(h, enginepool.URL, connect.WithInterceptors(r), ClientOptions()), r, nil
+	r.client = apiconnect.NewClusterServiceClient(h, enginepool.URL, options)
+	return apiconnect.NewClusterServiceClient(h, enginepool.URL, connect.WithInterceptors(r), options), r, nil
 }
 
 // Anonymous returns a client without a certificate, which may only log in.
@@ -88,11 +90,7 @@ func LoggedIn(creds *api.OperatorCredentials, keyPEM []byte) (Cluster, error) {
 
 // pool returns an HTTP client of whichever engine answers.
 func pool(engines []*api.Peer, wallet *ca.Wallet) *http.Client {
-	var addresses []string
-	for _, e := range engines {
-		addresses = append(addresses, e.Address)
-	}
-	return enginepool.New(func() []string { return addresses }, wallet.Client(ca.ProtoHTTP))
+	return enginepool.New((&knownEngines{all: engines}).addresses, wallet.Client(ca.ProtoHTTP))
 }
 
 // dialSSH returns a connection to the daemon of an engine's host: the system's ssh runs `orch host stdio` there.
