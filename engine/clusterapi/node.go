@@ -149,9 +149,9 @@ func (s *Server) DeleteNode(
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	if n.Status == api.NodeUp && !r.Msg.Force {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"node %q is up: `orch cluster leave` on its host removes it gracefully; --force removes it immediately "+
-				"and stops its tasks", n.Name))
+		if err := s.mayRetire(v, n); err != nil {
+			return nil, err
+		}
 	}
 	if n.Role == string(ca.Engine) {
 		s.Enroll.Departing.Lock()
@@ -163,6 +163,24 @@ func (s *Server) DeleteNode(
 	}
 	audit.Describe(ctx, &api.AuditEntry{About: "node " + n.Name})
 	return s.removeNode(ctx, &api.RemoveNode{Id: n.Id, AbandonVolumes: r.Msg.AbandonVolumes})
+}
+
+// mayRetire returns an error unless a node that is up can be removed without stopping a task or losing a vote.
+func (s *Server) mayRetire(v state.View, n *api.Node) error {
+	if n.Availability != api.NodeDrain || slices.ContainsFunc(v.TasksOn(n.Id), state.Live) {
+		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
+			"node %q is up and not drained: run `orch node drain %[1]s --volumes --wait` first; --force removes it "+
+				"immediately and stops its tasks", n.Name))
+	}
+	isItsEngine := func(e *api.EngineStatus) bool { return e.NodeId == n.Id }
+	if n.Role == api.RoleEngine || slices.ContainsFunc(s.Engines.Engines(), isItsEngine) {
+		// A removed host stops at once, but the other engines may need its vote to go on without it.
+		err := connect.NewError(connect.CodeFailedPrecondition,
+			fmt.Errorf("node %q is an engine: run `orch node demote %[1]s` first", n.Name))
+		err.Meta().Set(api.ReasonHeader, api.ReasonDemote)
+		return err
+	}
+	return nil
 }
 
 func (s *Server) removeNode(ctx context.Context, r *api.RemoveNode) (*connect.Response[api.DeleteNodeResponse], error) {

@@ -52,7 +52,7 @@ func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role 
 		r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
 		if err != nil {
 			why = clients.Explain(err)
-			return role != api.RoleEngine && isFromWorker(err) // this host has demoted itself
+			return role != api.RoleEngine && hasReason(err, api.ReasonWorker) // this host has demoted itself
 		}
 		if why = r.Header().Get(api.StaleHeader); why != "" { // a stale response may predate the change
 			return false
@@ -77,10 +77,10 @@ func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role 
 	return nil
 }
 
-// isFromWorker reports whether a host has refused a request because it has no engine.
-func isFromWorker(err error) bool {
+// hasReason reports whether a request was refused for a reason, see api.ReasonHeader.
+func hasReason(err error, reason string) bool {
 	var refused *connect.Error
-	return errors.As(err, &refused) && refused.Meta().Get(api.ReasonHeader) == api.ReasonWorker
+	return errors.As(err, &refused) && refused.Meta().Get(api.ReasonHeader) == reason
 }
 
 func nodeLabel() *cobra.Command {
@@ -126,35 +126,4 @@ func labelChanges(args []string) (map[string]string, error) {
 		return nil, cli.Exit(2, "orch: `orch node label` needs KEY=VALUE or KEY-")
 	}
 	return changes, nil
-}
-
-func nodeRm() *cobra.Command {
-	var force, abandonVolumes bool
-	cmd := &cobra.Command{
-		Use: "rm NODE...", Short: "Remove a dead node from the cluster", Args: cli.AtLeastOne("a node"),
-		Long: `Remove nodes: their certificates are revoked immediately, and their tasks are
-replaced. To remove a node that is up, run ` + "`orch cluster leave`" + ` on its host
-instead.
-
-Refused if the node has data in volumes. While the node is up,
-` + "`orch node drain NODE --volumes`" + ` moves them to other nodes. If the data is lost
-for good, give it up with --abandon-volumes, and its services start on empty
-volumes elsewhere. This also works for a node that is already removed, but isn't
-needed if its host joins again with the data.`,
-		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			var failed []error
-			for _, name := range args {
-				request := &api.DeleteNodeRequest{Node: name, Force: force, AbandonVolumes: abandonVolumes}
-				if _, err := client.DeleteNode(cmd.Context(), connect.NewRequest(request)); err != nil {
-					failed = append(failed, err)
-					continue
-				}
-				fmt.Fprintf(cmd.OutOrStdout(), "Removed node %s.\n", name)
-			}
-			return errors.Join(failed...)
-		}),
-	}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "even if the node is up; its tasks are stopped")
-	abandonVolumesFlag(cmd, &abandonVolumes)
-	return cmd
 }

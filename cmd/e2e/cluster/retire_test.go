@@ -1,0 +1,67 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"orch/cmd/e2e"
+)
+
+// A laptop retires the leader, which is the only engine that its context knew at first.
+func TestRetireFromALaptop(t *testing.T) {
+	f := newFleet(t)
+	f.init("n1")
+	f.on("n1", "operator", "add", "ann", "--role", "admin", "--out", "ann.json")
+	f.on("laptop", "context", "import", "ann", "ann.json")
+	f.deploy("n1", 1)
+	f.join("n2", "n1", f.token("n1", "engine"))
+	f.voters("n1", "n1", "n2")
+	f.refused("laptop", "`orch node drain n1 --volumes --wait`", "node", "rm", "n1", "--context", "ann")
+	f.on("laptop", "node", "drain", "n1", "--volumes", "--wait", "--context", "ann")
+	before := f.tasks("n2")
+	e2e.Says(t, f.on("laptop", "node", "rm", "n1", "--context", "ann"), "no engine may fail", "Removed node n1.")
+	f.left("n1")
+	f.on("laptop", "node", "label", "n2", "last=yes", "--context", "ann")
+	f.same("retired", before, f.tasks("n2"))
+	f.doctor("n2").Healed()
+}
+
+// A host that leaves against the cluster's will takes no new task while its last one stops.
+func TestForcedLeaveTakesNoTasks(t *testing.T) {
+	f := newFleet(t)
+	f.init("n1")
+	f.join("n2", "n1", f.token("n1", "worker"))
+	f.up("n1", "n1", "n2")
+	stopping := filepath.Join(f.dir, "stopping")
+	playbook := fmt.Sprintf(`
+here = dict(runtime = "process", constraints = ["node.role == worker"], update = rollout(monitor = "0s"))
+script = "trap 'touch $0; while [ -e $0 ]; do sleep 0.05; done; exit' TERM; touch $0.ready; sleep %[2]s & wait"
+stack("leaving", services = [
+    service("slow", command = ["sh", "-c", script, %[1]q], stop_grace = "1m", at_most_one = True, **here),
+    service("late", command = ["sleep", %[2]q], replicas = 0, **here),
+])`, stopping, f.word)
+	e2e.Must(t, os.WriteFile(filepath.Join(f.dir, "leaving.star"), []byte(playbook), 0o600))
+	f.on("n1", "run", "leaving.star")
+	f.eventually("its task runs", func() bool { _, err := os.Stat(stopping + ".ready"); return err == nil })
+	left := make(chan string, 1)
+	go func() {
+		out, _ := f.try("n2", "cluster", "leave", "--force")
+		left <- out
+	}()
+	f.eventually("its task is stopping", func() bool { _, err := os.Stat(stopping); return err == nil })
+	f.refused("n1", "did not converge", "service", "scale", "--timeout", "2s", "leaving/late=1")
+	f.eventually("it is down", func() bool { return strings.Contains(f.on("n1", "node", "ls"), " down ") })
+	f.doctor("n1").Finds("node n2: it has been down")
+	e2e.Must(t, os.Remove(stopping))
+	e2e.Says(t, <-left, "This host has left", "`orch node rm n2`")
+	f.left("n2")
+	if pids := e2e.Processes(f.word); len(pids) > 0 {
+		t.Errorf("tasks still run: %v", pids)
+	}
+	f.on("n1", "node", "rm", "n2")
+	f.on("n1", "stack", "rm", "leaving")
+	f.doctor("n1").Healed()
+}

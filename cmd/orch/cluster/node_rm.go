@@ -1,0 +1,188 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
+	"orch/engine/api"
+)
+
+// nodeRmOptions are the flags of `orch node rm`.
+type nodeRmOptions struct{ force, abandonVolumes, yes bool }
+
+func nodeRm() *cobra.Command {
+	o := &nodeRmOptions{}
+	cmd := &cobra.Command{
+		Use: "rm NODE...", Short: "Remove a drained or dead node from the cluster", Args: cli.AtLeastOne("a node"),
+		Long: `Remove nodes: their certificates are revoked immediately, and their tasks are
+replaced. A node that is up must be drained first. If it is an engine, it is
+demoted. Its host then leaves the cluster by itself, so you need no SSH.
+
+orch warns if the hostname of a route still resolves to the node, or if no
+engine may fail afterward. On a terminal, it then asks before it removes a
+drained node.
+
+Refused if the node has data in volumes. While the node is up,
+` + "`orch node drain NODE --volumes`" + ` moves them to other nodes. If the data is lost
+for good, give it up with --abandon-volumes, and its services start on empty
+volumes elsewhere. This also works for a node that is already removed, but isn't
+needed if its host joins again with the data.`,
+		Example: "  orch node drain n3 --volumes --wait\n  orch node rm n3",
+		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+			var failed []error
+			for _, name := range args {
+				failed = append(failed, cli.Report(cmd, o.remove(cmd, client, name), "Removed node %s.", name))
+			}
+			return errors.Join(failed...)
+		}),
+	}
+	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "even if the node is up and not drained; its tasks are stopped")
+	abandonVolumesFlag(cmd, &o.abandonVolumes)
+	cli.YesFlag(cmd, &o.yes)
+	return cmd
+}
+
+func (o *nodeRmOptions) remove(cmd *cobra.Command, client clients.Cluster, name string) error {
+	ctx := cmd.Context()
+	if err := o.warn(cmd, client, name); err != nil {
+		return err
+	}
+	request := &api.DeleteNodeRequest{Node: name, Force: o.force, AbandonVolumes: o.abandonVolumes}
+	_, err := client.DeleteNode(ctx, connect.NewRequest(request))
+	if !hasReason(err, api.ReasonDemote) {
+		return err
+	}
+	r, err := client.UpdateNode(ctx, connect.NewRequest(&api.UpdateNodeRequest{Node: name, Role: api.RoleAgent}))
+	if err != nil {
+		return err
+	}
+	if err := waitForRole(ctx, client, r.Msg.Node, api.RoleAgent); err != nil {
+		return err
+	}
+	// The request may still go through the demoted engine, which refuses it while it stops.
+	settling, cancel := context.WithTimeout(ctx, roleTimeout/4)
+	defer cancel()
+	_ = cli.WaitUntil(settling, 200*time.Millisecond, func() bool {
+		_, err = client.DeleteNode(ctx, connect.NewRequest(request))
+		if connect.CodeOf(err) == connect.CodeNotFound { // an earlier attempt has lost only its response
+			err = nil
+		}
+		return err == nil || hasReason(err, api.ReasonWorker)
+	})
+	if err != nil {
+		return fmt.Errorf("node %q is demoted, but not removed: %s; run this command again through another engine, "+
+			"or `orch cluster leave` on its host", name, clients.Explain(err))
+	}
+	return nil
+}
+
+// warn prints what the removal of a node puts at risk. If the node could stay, it asks whether to go on.
+func (o *nodeRmOptions) warn(cmd *cobra.Command, client clients.Cluster, name string) error {
+	ctx := cmd.Context()
+	nodes, err := client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
+	if err != nil {
+		return err
+	}
+	all := nodes.Msg.Nodes
+	i := slices.IndexFunc(all, func(n *api.Node) bool { return n.Id == name || n.Name == name })
+	if i < 0 {
+		return nil // it may have been removed before
+	}
+	n := all[i]
+	retires := n.Status == api.NodeUp && !o.force
+	if retires && n.Availability != api.NodeDrain {
+		return nil // the cluster refuses
+	}
+	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+	if err != nil {
+		return err
+	}
+	routes, err := client.ListRoutes(ctx, connect.NewRequest(&api.ListRoutesRequest{}))
+	if err != nil {
+		return err
+	}
+	warnings := append(quorumWarnings(n, info.Msg.Engines),
+		dnsWarnings(ctx, n, routes.Msg.Routes, net.DefaultResolver.LookupHost)...)
+	for _, w := range warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: "+w+".")
+	}
+	return cli.ConfirmInteractive(cmd, o.yes || !retires || len(warnings) == 0,
+		func() (string, error) { return fmt.Sprintf("Remove node %s anyway?", n.Name), nil })
+}
+
+// quorumWarnings warns if a node is an engine without which the cluster would need all others that work.
+func quorumWarnings(n *api.Node, engines []*api.EngineStatus) []string {
+	voters, working := 0, 0
+	for _, e := range engines {
+		if e.NodeId == n.Id || e.Name == "" || e.State == api.EngineJoining { // without a name, it is leaving
+			continue
+		}
+		if voters++; e.State != api.EngineUnreachable {
+			working++
+		}
+	}
+	if n.Role != api.RoleEngine || working != voters/2+1 { // with fewer, the cluster refuses
+		return nil
+	}
+	return []string{fmt.Sprintf("without %s, no engine may fail, as the cluster has only %s left: "+
+		"`orch node promote NODE` adds one", n.Name, cli.Counted(working, "working engine"))}
+}
+
+const (
+	// lookupTimeout is how long the lookups of all hostnames may take together.
+	lookupTimeout = 5 * time.Second
+	lookupsAtOnce = 16
+)
+
+// dnsWarnings warns of the routes' hostnames that resolve to a node, and of those that can't be looked up.
+func dnsWarnings(
+	ctx context.Context, n *api.Node, routes []*api.RouteStatus, lookup func(context.Context, string) ([]string, error),
+) (warnings []string) {
+	if len(routes) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	own, _ := lookup(ctx, n.Facts.GetAddress()) // it may advertise a name
+	own = slices.Concat(own, n.Facts.GetPlane().GetOwnAddresses(), []string{n.Facts.GetPlane().GetBehind()})
+	routes = slices.CompactFunc(slices.Clone(routes), func(a, b *api.RouteStatus) bool { return a.Host == b.Host })
+	found, failed := make([][]string, len(routes)), make([]error, len(routes))
+	var work errgroup.Group
+	work.SetLimit(lookupsAtOnce)
+	for i, r := range routes {
+		work.Go(func() error {
+			found[i], failed[i] = lookup(ctx, strings.Replace(r.Host, "*", "orch-check", 1))
+			return nil
+		})
+	}
+	_ = work.Wait() // the errors are in failed
+	var pointing, unknown []string
+	for i, r := range routes {
+		missing := new(net.DNSError)
+		if slices.ContainsFunc(found[i], func(a string) bool { return slices.Contains(own, a) }) {
+			pointing = append(pointing, r.Host)
+		} else if failed[i] != nil && !(errors.As(failed[i], &missing) && missing.IsNotFound) {
+			unknown = append(unknown, r.Host)
+		}
+	}
+	if len(pointing) > 0 {
+		warnings = append(warnings, fmt.Sprintf("DNS still points at %s for %s: change the records to other nodes, "+
+			"and verify them with `orch route check`", n.Name, strings.Join(pointing, ", ")))
+	}
+	if len(unknown) > 0 {
+		warnings = append(warnings, fmt.Sprintf("cannot look up whether DNS points at %s for %s",
+			n.Name, strings.Join(unknown, ", ")))
+	}
+	return warnings
+}
