@@ -24,6 +24,8 @@ const (
 	askWithin = time.Second
 )
 
+const dockerRestart = "Docker has just stopped or started"
+
 // askRuntimes updates the facts of the runtimes until ctx ends. It closes known after the first update.
 // A runtime that hangs delays nothing else.
 func (a *Agent) askRuntimes(ctx context.Context, known chan struct{}) {
@@ -31,9 +33,13 @@ func (a *Agent) askRuntimes(ctx context.Context, known chan struct{}) {
 	defer tick.Stop()
 	for {
 		now := a.worker.Facts(ctx)
+		hadDocker := a.isUsable(api.RuntimeDocker)
 		a.mu.Lock()
 		a.runtimes = now
 		a.mu.Unlock()
+		if known == nil && hadDocker != a.isUsable(api.RuntimeDocker) {
+			a.plane.Disrupted(dockerRestart)
+		}
 		a.stale.Set()
 		if known != nil {
 			close(known)
@@ -46,6 +52,7 @@ func (a *Agent) askRuntimes(ctx context.Context, known chan struct{}) {
 		case <-ctx.Done():
 			return
 		case <-a.docker.Interrupted():
+			a.plane.Disrupted(dockerRestart)
 		case <-a.worker.Doubts():
 		case <-tick.C:
 			a.plane.Tend()

@@ -45,6 +45,7 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 			"run a time service (chrony, systemd-timesyncd) on both", ahead.Round(time.Millisecond))
 	}
 	found("", "clock", apart, "within "+clockWithin.String()+" of the leader's")
+	connecting := p.connecting()
 	var work sync.WaitGroup
 	var refused []string
 	work.Go(func() { refused = p.inspect(ctx, found) })
@@ -73,9 +74,24 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 	for _, n := range p.Nodes() {
 		peers[n.Name] = n
 	}
+	suspectsFirewall := false
 	for f, err := range failed {
 		peer := peers[f.Peer]
-		f.Text = circumstances{p.currentAddress(), peer, slices.Contains(refused, peer.GetId())}.explain(err)
+		c := circumstances{
+			self: p.currentAddress(), peer: peer, refused: slices.Contains(refused, peer.GetId()),
+			disruption: p.recentDisruption(), connecting: connecting[peer.GetId()],
+		}
+		f.Text = c.explain(err)
+		if (f.What == api.CheckDNS || f.What == api.CheckOverlay) && c.transient() == "" && !peer.GetSuspect() {
+			suspectsFirewall = true
+		}
+	}
+	if suspectsFirewall {
+		ctx, cancel := context.WithTimeout(ctx, checkWithin)
+		defer cancel()
+		for _, cause := range p.networks.admission.Explain(ctx) {
+			all = append(all, &api.Finding{Node: p.cfg.Name, What: api.CheckFirewall, Text: cause.Error()})
+		}
 	}
 	slices.SortStableFunc(all, func(a, b *api.Finding) int { return compare(a.Peer, b.Peer, a.What, b.What) })
 	return all
@@ -120,7 +136,7 @@ func (p *Plane) inspect(ctx context.Context, found report) (refused []string) {
 	if p.networks != nil {
 		var err error
 		if seen.NamesError != "" {
-			err = errors.New(seen.NamesError)
+			err = silence{seen.NamesError, "another program may use the port, or a firewall may block it"}
 		}
 		found("", "names", err, fmt.Sprintf("answering on %d networks", seen.Networks))
 	}
@@ -176,11 +192,13 @@ func (p *Plane) tryMesh(ctx context.Context, peer *api.EndpointNode, found repor
 	size := p.MeshPacket(peer.Id, wireguard.MTU)
 	_, err = echo(ctx, peer.MeshAddress, size)
 	if err != nil {
-		err = fmt.Errorf("small packets arrive, packets of %d bytes don't: a link on the path has a smaller MTU than "+
-			"the hosts' links; set that MTU on them before creating networks", size)
+		err = oversize{fmt.Sprintf("small packets arrive, packets of %d bytes don't", size),
+			"a link on the path has a smaller MTU than the hosts' links; set that MTU on them before creating networks"}
 	}
 	found(peer.Name, "packets", err, fmt.Sprintf("%d bytes arrive unfragmented", size))
 }
+
+const noHandshake = "no handshake yet"
 
 // handshake describes the last handshake with a peer, for operators.
 func (p *Plane) handshake(key string) string {
@@ -192,7 +210,7 @@ func (p *Plane) handshake(key string) string {
 		switch {
 		case p.Key != key:
 		case p.Handshake.IsZero():
-			return "no handshake yet"
+			return noHandshake
 		default:
 			return "last handshake " + time.Since(p.Handshake).Round(time.Second).String() + " ago"
 		}

@@ -17,6 +17,12 @@ type silence struct {
 
 func (s silence) Error() string { return s.seen + ": " + s.firewall }
 
+// oversize is a silence that only large packets meet. A small MTU is its likely cause, unless the path was coming up
+// or going down between the probes.
+type oversize struct{ seen, mtu string }
+
+func (o oversize) Error() string { return o.seen + ": " + o.mtu }
+
 // relaySilence returns the failure to connect to a relay, for a reason that the proxy process has reported.
 func relaySilence(why, relay string) silence {
 	allow := "allow TCP to " + relay + " in the firewalls between them"
@@ -28,13 +34,32 @@ func relaySilence(why, relay string) silence {
 
 // circumstances are what a node knows about itself and a peer that may explain a silence.
 type circumstances struct {
-	self    Address
-	peer    *api.EndpointNode // nil: the check has none
-	refused bool              // the peer's relay port answers, but the two don't accept each other
+	self       Address
+	peer       *api.EndpointNode // nil: the check has none
+	refused    bool              // the peer's relay port answers, but the two don't accept each other
+	disruption string            // of this node, see Plane.Disrupted
+	connecting bool              // the mesh has only just got the peer
+}
+
+// transient returns a cause of failures that passes by itself, or "".
+func (c circumstances) transient() string {
+	const advice = ", and its networks may still be recovering: check again in a minute"
+	switch {
+	case c.peer.GetDisruption() != "":
+		return c.peer.Disruption + " on " + c.peer.Name + advice
+	case c.disruption != "":
+		return c.disruption + " on this node" + advice
+	case c.connecting:
+		return "the mesh between the two nodes is still being set up: check again in a minute"
+	}
+	return ""
 }
 
 // explain returns the text of a failed check.
 func (c circumstances) explain(err error) string {
+	if o := (oversize{}); errors.As(err, &o) && c.transient() != "" {
+		return o.seen + ": " + c.transient()
+	}
 	var s silence
 	switch peer := c.peer; {
 	case !errors.As(err, &s):
@@ -42,9 +67,11 @@ func (c circumstances) explain(err error) string {
 	case c.refused:
 		return s.seen + ": the two nodes don't accept each other, as one was removed or its address is reused: " +
 			"compare `orch node ls -o wide` with the hosts; a removed one needs `orch cluster leave --force`"
-	case c.self.Lost:
+	case c.self.Lost && peer != nil:
 		return fmt.Sprintf("%s: this node's host no longer has the address %s: run `orch cluster advertise` there",
 			s.seen, c.self.Host)
+	case c.transient() != "" && !peer.GetSuspect():
+		return strings.TrimSuffix(err.Error(), s.firewall) + c.transient() // err may wrap s
 	case len(peer.GetOwnAddresses()) > 0 && peer.Behind == "":
 		return fmt.Sprintf("%s: it advertises %s, but its host has %s: if the address has changed, run "+
 			"`orch cluster advertise` there; if a router forwards it, %s",

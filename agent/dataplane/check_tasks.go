@@ -59,8 +59,8 @@ func resolve(ctx context.Context, p endpoints.Probe) error {
 	for _, transport := range []string{"udp4", "tcp4"} {
 		addresses, err := dns.Resolve(ctx, transport, gateway, p.Name)
 		if err != nil {
-			return fmt.Errorf("%w: this node's firewall must admit UDP and TCP to %s:53 on %s",
-				err, gateway, overlay.Bridge(p.Network.Vni))
+			return silence{err.Error(), fmt.Sprintf("this node's firewall must admit UDP and TCP to %s:53 on %s",
+				gateway, overlay.Bridge(p.Network.Vni))}
 		}
 		if !slices.Contains(addresses, p.Virtual) && !slices.Contains(addresses, p.Address) {
 			return fmt.Errorf("got %q instead of %s: stop any other DNS server that answers on %s",
@@ -79,18 +79,7 @@ func (p *Plane) checkTasks(ctx context.Context, found report) {
 		work.Go(func() { results[i] = probe(ctx, one) })
 	}
 	work.Wait()
-	isBroken := false
-	reportProbes(stillValid(results, p.Probes()), p.Nodes(), func(peer, what string, err error, good string) {
-		isBroken = isBroken || err != nil
-		found(peer, what, err, good)
-	})
-	if isBroken {
-		ctx, cancel := context.WithTimeout(ctx, checkWithin)
-		defer cancel()
-		for _, cause := range p.networks.admission.Explain(ctx) {
-			found("", api.CheckFirewall, cause, "")
-		}
-	}
+	reportProbes(stillValid(results, p.Probes()), p.Nodes(), found)
 }
 
 // stillValid removes what a change during the check may have caused: results of tasks that have ended, for names that
@@ -159,8 +148,9 @@ func (r probed) failure(peer *api.EndpointNode) error {
 	case r.large[peer.Id] == nil:
 		return nil
 	case r.silent[peer.Id] == nil:
-		return fmt.Errorf("on %s, small frames reach %s, but frames of %d bytes don't: a link between the nodes has a "+
-			"smaller MTU; set that MTU on the hosts' links, then remove the stack and run it again", n.Id, to, n.Mtu)
+		return oversize{fmt.Sprintf("on %s, small frames reach %s, but frames of %d bytes don't", n.Id, to, n.Mtu),
+			"a link between the nodes has a smaller MTU; set that MTU on the hosts' links, then remove the stack " +
+				"and run it again"}
 	}
 	seen, bridge := fmt.Sprintf("on %s, task %s gets no reply from %s", n.Id, r.Task, to), overlay.Bridge(n.Vni)
 	if n.Encrypted {

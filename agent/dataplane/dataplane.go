@@ -23,6 +23,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -71,9 +72,11 @@ type Plane struct {
 	networks *Networks // nil if this host can't take part in cross-host networks
 	none     error     // why networks is nil
 
-	mu      sync.Mutex
-	address Address
-	behind  string // address of the NAT, see api.PlaneFacts
+	mu          sync.Mutex
+	address     Address
+	behind      string // address of the NAT, see api.PlaneFacts
+	disruption  string // see Disrupted
+	disruptedAt time.Time
 }
 
 // New returns a data plane, which works while Run runs.
@@ -84,6 +87,9 @@ func New(cfg Config) *Plane {
 		Ended: func() { p.Ended() }, Changed: cfg.Changed, Logger: cfg.Logger,
 	}
 	if cfg.Peers != nil {
+		if _, err := os.Stat(p.proxy.Dir); err == nil { // a new node has no networks yet that would have to recover
+			p.Disrupted("orch has just started")
+		}
 		p.proxy.Moved = cfg.Peers.Moved
 		p.proxy.Admission = func() *api.Admission {
 			shown := cfg.Peers.Admission()
@@ -122,6 +128,7 @@ func (p *Plane) Run(ctx context.Context, up chan<- struct{}) {
 	}
 	work.Go(func() { p.networks.overlay.Run(ctx) })
 	work.Go(func() { p.keepPaths(ctx) })
+	work.Go(func() { p.resetLost(ctx) })
 }
 
 // Tend does the periodic upkeep that no event triggers: it renews the mesh's key and
@@ -198,7 +205,7 @@ func (p *Plane) Describe(f *api.NodeFacts) {
 	f.Plane.Behind = p.behind
 	p.mu.Unlock()
 	f.Plane.OwnAddresses, f.Plane.AddressLost = address.Own, address.Lost
-	f.Plane.Closed = p.proxy.ClosedPorts()
+	f.Plane.Closed, f.Plane.Disruption = p.proxy.ClosedPorts(), p.recentDisruption()
 }
 
 // End stops the proxy process, which closes all forwarded connections, and removes orch's rules from the host's own

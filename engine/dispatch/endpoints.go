@@ -256,7 +256,7 @@ func endpointNode(n *api.Node, suspect bool) *api.EndpointNode {
 	e := &api.EndpointNode{
 		Id: n.Id, Name: n.Name, Relay: f.GetRelay(), Suspect: suspect, Address: f.GetAddress(),
 		Behind: f.GetPlane().GetBehind(), Relays: api.RelaysMesh(n.Labels),
-		OwnAddresses: f.GetPlane().GetOwnAddresses(),
+		OwnAddresses: f.GetPlane().GetOwnAddresses(), Disruption: f.GetPlane().GetDisruption(),
 	}
 	if p := f.GetPlane(); p.GetMeshKey() != "" && p.MeshPort > 0 && n.MeshAddress != "" {
 		e.MeshKey, e.MeshAddress = p.MeshKey, n.MeshAddress

@@ -298,8 +298,7 @@ func (s *Server) Check(ctx context.Context) (n int, err error) {
 		c := dns.Client{Timeout: askFor}
 		if _, _, err := c.ExchangeContext(ctx, q, net.JoinHostPort(g, port)); err != nil {
 			cancel()
-			return n, fmt.Errorf("no answer on %s: %w: another program may use the port, or a firewall may block it",
-				g, err)
+			return n, fmt.Errorf("no answer on %s: %w", g, err)
 		}
 		cancel()
 		n++

@@ -62,6 +62,8 @@ type Controller struct {
 	dirty   wake.Signal // the table, or the state of local tasks, has changed
 	ended   wake.Signal // connections have ended, or a table has come into effect
 
+	presenceChanged wake.Signal
+
 	mu       sync.Mutex
 	table    table
 	local    map[string]Local
@@ -146,6 +148,7 @@ func (p *Controller) apply(ctx context.Context) (complete bool) {
 		var again bool
 		settled, again = p.Virtual.Virtual(namespaces)
 		complete = complete && !again
+		p.presenceChanged.Set()
 	}
 	names := &api.Names{}
 	if p.Virtual != nil {

@@ -25,10 +25,13 @@ var chunks = sync.Pool{New: func() any { return new([chunk]byte) }}
 
 // pourBoth copies in both directions, and counts the bytes to each side. It passes on the end of each direction, so
 // that half-closed connections work.
-func pourBoth(a, b net.Conn, toA, toB *tally) {
+func pourBoth(client, server net.Conn, toClient, toServer *tally) {
 	var both sync.WaitGroup
 	oneWay := func(to, from net.Conn, count *tally) {
 		if err := pour(to, from, count); err != nil {
+			if relayed, ok := server.(interface{ IsLost() bool }); ok && relayed.IsLost() {
+				resetOnClose(client)
+			}
 			to.Close()
 			from.Close()
 			return
@@ -37,9 +40,22 @@ func pourBoth(a, b net.Conn, toA, toB *tally) {
 			half.CloseWrite()
 		}
 	}
-	both.Go(func() { oneWay(a, b, toA) })
-	oneWay(b, a, toB)
+	both.Go(func() { oneWay(client, server, toClient) })
+	oneWay(server, client, toServer)
 	both.Wait()
+}
+
+// resetOnClose makes Close reset a socket, so that its peer can't take a broken stream for a complete one.
+func resetOnClose(c net.Conn) {
+	socket := plain(c)
+	if socket == nil {
+		return
+	}
+	if raw, err := socket.SyscallConn(); err == nil { // these calls only fail if it is closed already
+		_ = raw.Control(func(fd uintptr) {
+			_ = unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+		})
+	}
 }
 
 // pour copies everything from one connection to the other, and counts it.

@@ -32,6 +32,7 @@ type relayConn interface {
 	net.Conn
 	Quiet() bool
 	CloseWrite() error
+	IsLost() bool
 }
 
 func (c *sharedConn) Quiet() bool {

@@ -3,11 +3,13 @@ package ingress
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -86,5 +88,35 @@ func TestLocalConnectionsNeedNoCopyingGoroutines(t *testing.T) {
 		if n := copying() - before; n > 0 {
 			t.Errorf("%s: %d goroutines copy", protocol, n)
 		}
+	}
+}
+
+// A client must not take the loss of its task's node for the end of the stream.
+func TestClientIsResetWhenTheNodeIsLost(t *testing.T) {
+	task, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer task.Close()
+	go func() { // ends with the listener
+		for c, err := task.Accept(); err == nil; c, err = task.Accept() {
+			defer c.Close()
+			c.Write([]byte("!"))
+		}
+	}()
+	there, p, at := newOtherNode(t), start(t), free(t)
+	p.Dial = there.dial
+	dialable(t, p, on(at, there.target(to(task.Addr().String())[0])))
+	c, err := net.Dial("tcp", at)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	there.client.Close()
+	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the client reads %v", err)
 	}
 }

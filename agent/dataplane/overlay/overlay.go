@@ -7,6 +7,7 @@
 package overlay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,9 +74,10 @@ type Overlay struct {
 	mu     sync.Mutex      // not held while waiting for the mesh
 	kernel *netlink.Handle // open while want is set
 	want   *api.Overlay
-	meshed *api.Overlay       // the settings of the mesh
-	made   map[uint32]*joined // by VNI
-	errors map[string]string  // current errors, by network or "mesh"
+	meshed *api.Overlay         // the settings of the mesh
+	peered map[string]time.Time // when the mesh got each of its peers, by address
+	made   map[uint32]*joined   // by VNI
+	errors map[string]string    // current errors, by network or "mesh"
 }
 
 // Overlay replaces the wanted state, and applies only what differs from the last one: most
@@ -280,6 +282,13 @@ func (o *Overlay) Meshes(address string) bool {
 	return slices.ContainsFunc(o.meshed.GetPeers(), func(p *api.MeshPeer) bool { return p.Address == address })
 }
 
+// PeeredAt returns when the mesh got the peer with this address, or the zero time.
+func (o *Overlay) PeeredAt(address string) time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.peered[address]
+}
+
 // mesh sets up the mesh once it has peers; o.mu is released meanwhile.
 func (o *Overlay) mesh() error {
 	want := &api.Overlay{MeshAddress: o.want.MeshAddress, MeshKey: o.want.MeshKey, Peers: o.want.Peers}
@@ -293,7 +302,11 @@ func (o *Overlay) mesh() error {
 	if err != nil {
 		return err
 	}
-	o.meshed = want
+	peered := map[string]time.Time{}
+	for _, p := range want.Peers {
+		peered[p.Address] = cmp.Or(o.peered[p.Address], time.Now())
+	}
+	o.meshed, o.peered = want, peered
 	return nil
 }
 

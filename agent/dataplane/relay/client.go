@@ -206,5 +206,6 @@ func (c *Client) ask(
 		return nil, stale, err
 	}
 	l.answered()
+	answer.Body = linkBody{answer.Body, conn}
 	return answer, stale, nil
 }

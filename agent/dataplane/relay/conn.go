@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"time"
 )
@@ -19,6 +20,18 @@ type conn struct {
 	next   chan prefix // of the piece that a goroutine waits for, or nil
 	cancel context.CancelFunc
 	node   string
+}
+
+// linkBody is the body of a response, with the connection that carries it.
+type linkBody struct {
+	io.ReadCloser
+	link *http.ClientConn
+}
+
+// IsLost reports whether the connection to the task's node has broken, and not only this stream.
+func (c *conn) IsLost() bool {
+	body, ok := c.from.(linkBody)
+	return ok && body.link.Err() != nil
 }
 
 // prefix is the size of the next piece, or the error on reading it.

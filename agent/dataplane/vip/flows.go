@@ -53,7 +53,7 @@ func forgetIn(path string, targets map[string]bool) error {
 }
 
 // forget deletes the kernel's UDP flows to addresses, so that the next datagram gets another
-// target. TCP connections stay. Finding flows takes the kernel 10 ms for each namespace,
+// target. TCP connections stay, see Reset. Finding flows takes the kernel 10 ms for each namespace,
 // however few it has, so the rules record which targets were sent datagrams at all.
 func forget(ns netns.NsHandle, gone map[string]bool) error {
 	r, err := begin(int(ns), 0)

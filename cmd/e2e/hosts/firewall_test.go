@@ -57,6 +57,7 @@ func (w *world) firewalled() {
 		chain forward { type filter hook forward priority 0; policy drop
 		ct state established,related accept; ct status dnat accept; ip protocol icmp accept; }; }'
 		`+ports)
+	w.Doctor(n1).Finds("drops by default") // a recent restart of orch counts as the cause at first
 	for command, wants := range map[string][]string{
 		"network check": {
 			"n1 n3 mesh ok", "n1 n2 overlay ok", "n1 n3 overlay WRONG on walled/default", "n2 dns ok", "n3 dns WRONG",

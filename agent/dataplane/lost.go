@@ -1,0 +1,93 @@
+package dataplane
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"orch/agent/dataplane/endpoints"
+	"orch/agent/dataplane/vip"
+	"orch/engine/api"
+	"orch/internal/wake"
+)
+
+const (
+	// resetPause is the shortest pause between two searches for connections to lost tasks.
+	resetPause = time.Second
+	// resetsAtOnce is how many namespaces are searched at the same time. Each needs a thread while it probes.
+	resetsAtOnce = 64
+)
+
+// resetLost resets the connections from this node's tasks to lost tasks, until ctx ends.
+func (p *Plane) resetLost(ctx context.Context) {
+	var before endpoints.Presence
+	var mu sync.Mutex
+	unsettled, logged := map[string]bool{}, ""
+	for wake.Sleep(ctx, resetPause) {
+		if len(unsettled) == 0 {
+			select {
+			case <-ctx.Done():
+				return
+			case <-p.PresenceChanged():
+			}
+		}
+		now := p.Presence()
+		affected := now.Affected(before, unsettled)
+		before, unsettled = now, map[string]bool{}
+		var work errgroup.Group
+		work.SetLimit(resetsAtOnce)
+		for _, n := range affected {
+			work.Go(func() error {
+				var waits bool
+				err := inNamespace(n.Path, func() (err error) {
+					waits, err = p.resetLostIn(ctx, n, now)
+					return err
+				})
+				if errors.Is(err, os.ErrNotExist) { // the task has ended
+					return nil
+				}
+				if waits || err != nil && !errors.Is(err, errors.ErrUnsupported) {
+					mu.Lock()
+					defer mu.Unlock()
+					unsettled[n.Task] = true
+				}
+				return err
+			})
+		}
+		if err := work.Wait(); err != nil && err.Error() != logged {
+			logged = err.Error()
+			p.cfg.Logger.Warn("connections to lost tasks may hang until they time out", "error", err)
+		}
+	}
+}
+
+// resetLostIn resets the connections of the calling thread's namespace to tasks that are absent and don't answer a
+// probe. A task whose agent is away is absent, too, but its connections work. waits reports whether there is one.
+func (p *Plane) resetLostIn(ctx context.Context, n *api.Namespace, known endpoints.Presence) (waits bool, err error) {
+	all, err := vip.Connections(n.Virtuals)
+	all = slices.DeleteFunc(all, func(c vip.Connection) bool { return known.Has(c.Target) })
+	if err != nil || len(all) == 0 {
+		return false, err
+	}
+	absent := map[string][]string{}
+	for _, c := range all {
+		absent[c.Target] = []string{c.Target}
+	}
+	probing, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
+	silent, err := unreached(probing, absent, 0)
+	if err != nil || ctx.Err() != nil || len(silent) == 0 {
+		return true, err
+	}
+	count, known := len(all), p.Presence() // a task may have come back meanwhile
+	all = slices.DeleteFunc(all, func(c vip.Connection) bool { return silent[c.Target] == nil || known.Has(c.Target) })
+	if len(all) > 0 {
+		p.cfg.Logger.Info("resetting connections to lost tasks", "task", n.Task, "connections", len(all))
+	}
+	return len(all) < count, vip.Reset(all)
+}
