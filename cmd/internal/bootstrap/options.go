@@ -39,6 +39,7 @@ type Options struct {
 	InstallDocker bool
 	InstallRestic bool
 	DryRun        bool
+	DeleteData    bool // Reset also deletes the volumes and images in Docker
 	// Join is the cluster that the hosts join; nil: the one that a host is in
 	// already, else a new one.
 	Join Cluster

@@ -29,6 +29,7 @@ const (
 	OpCatchUp  = "catch up" // with the cluster's other engines, before the next one is upgraded
 	OpLeave    = "leave"
 	OpRemove   = "remove"
+	OpDelete   = "delete" // what is left in Docker
 )
 
 // Op is one step on a host. Plans have only those that are not done yet.

@@ -11,6 +11,7 @@ import (
 // Reset removes orch from the hosts: each leaves its cluster, which stops its
 // tasks, then the service, the binary and the data folder are removed. Workers
 // go first, in parallel; engines follow one by one, even if the cluster refuses.
+// What stays in Docker is reported, or deleted with DeleteData.
 func Reset(ctx context.Context, o Options) (*Result, error) {
 	r, err := newRun(&o)
 	if err != nil {
@@ -37,19 +38,18 @@ func Reset(ctx context.Context, o Options) (*Result, error) {
 	if o.Findings != nil {
 		o.Findings(result.Findings)
 	}
-	if o.DryRun {
-		return result, nil
-	}
 	one := func(s *HostState) {
-		ops := resetPlan(s, &o)
-		if len(ops) == 0 {
-			r.say(Event{Host: s.Name, State: EventDone, Text: "nothing to do"})
-			return
-		}
 		h := &hostRun{run: r, HostState: s}
-		if err := h.reset(ctx, ops); err != nil {
+		changed, err := h.reset(ctx, resetPlan(s, &o))
+		switch {
+		case err != nil:
 			r.fail(s.Host, err)
 			r.say(Event{Host: s.Name, Op: h.current, State: EventFailed, Text: err.Error()})
+			return
+		case o.DryRun:
+			return
+		case !changed:
+			r.say(Event{Host: s.Name, State: EventDone, Text: "nothing to do"})
 			return
 		}
 		id, _, role := s.Facts.member()
@@ -65,7 +65,9 @@ func Reset(ctx context.Context, o Options) (*Result, error) {
 	each(ctx, o.Parallel, workers, one)
 	slices.Reverse(engines) // so that the cluster's first engine, mostly the first line, goes last
 	each(ctx, 1, engines, one)
-	result.Failed = r.failures()
+	if !o.DryRun {
+		result.Failed = r.failures()
+	}
 	return result, ctx.Err()
 }
 
@@ -79,12 +81,46 @@ func resetPlan(s *HostState, o *Options) []Op {
 	if f.Binary != "" || f.Unit != "" || f.Supervisor != "" || f.Data || f.Lock != "" {
 		ops = append(ops, Op{OpRemove, fmt.Sprintf("remove the service, %s and %s", o.binary(), o.DataDir)})
 	}
+	if o.DeleteData {
+		ops = append(ops, Op{OpDelete, "delete its volumes and images in Docker"})
+	}
 	return ops
 }
 
-func (h *hostRun) reset(ctx context.Context, ops []Op) error {
+// reset executes the plan of a host, unless it is a dry run, and reports what stays in its Docker.
+func (h *hostRun) reset(ctx context.Context, ops []Op) (changed bool, err error) {
+	h.current = OpRemove
+	owned, err := h.readOwnership(ctx)
+	if err != nil {
+		return false, err
+	}
+	isOwn := func(r remnant) bool { return r.isOwn }
+	remains, unlisted := h.listRemains(ctx, owned)
+	if unlisted != nil && h.DeleteData {
+		return false, fmt.Errorf("%w; --delete-data needs a running Docker, and its command line client", unlisted)
+	}
+	changed = len(ops) > 0 && (ops[0].Kind != OpDelete || slices.ContainsFunc(remains, isOwn)) && !h.DryRun
+	if changed {
+		if err := h.saveOwnership(ctx, owned); err != nil { // a full disk must not prevent the reset
+			h.warn(OpRemove, "a later --delete-data won't find what stays in Docker: %v", err)
+		}
+		if err := h.dismantle(ctx, ops, owned); err != nil {
+			return false, err
+		}
+		remains, unlisted = h.listRemains(ctx, owned)
+	}
+	h.reportRemains(remains)
+	if unlisted != nil {
+		h.warn(OpRemove, "some data may stay: %v", unlisted)
+	} else if !h.DryRun && !slices.ContainsFunc(remains, isOwn) {
+		err = h.saveOwnership(ctx, ownership{})
+	}
+	return changed, err
+}
+
+func (h *hostRun) dismantle(ctx context.Context, ops []Op, owned ownership) error {
 	h.current = OpLock
-	if h.Facts.Lock == "" {
+	if h.Facts.Lock == "" && ops[0].Kind != OpDelete { // OpRemove releases the lock
 		if err := h.acquire(ctx); err != nil {
 			return err
 		}
@@ -93,9 +129,12 @@ func (h *hostRun) reset(ctx context.Context, ops []Op) error {
 		h.current = op.Kind
 		h.say(Event{Host: h.Name, Op: op.Kind, State: EventStarted, Text: op.Text})
 		var err error
-		if op.Kind == OpLeave {
+		switch op.Kind {
+		case OpLeave:
 			err = h.leave(ctx)
-		} else {
+		case OpDelete:
+			err = h.deleteRemains(ctx, owned)
+		default:
 			_, err = h.shell.Output(ctx, removeScript, nil, h.DataDir, h.binary(), h.supervisor(), unitPath, h.lock())
 		}
 		if err != nil {

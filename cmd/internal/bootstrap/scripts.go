@@ -26,6 +26,8 @@ var (
 	bootScript string
 	//go:embed scripts/remove.sh
 	removeScript string
+	//go:embed scripts/remains.sh
+	remainsScript string
 )
 
 // unprivilegedScript runs as the user who has logged in.

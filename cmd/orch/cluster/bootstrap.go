@@ -79,6 +79,11 @@ cluster writes to no target, orders no certificate, sends no webhook and runs no
 scheduled job, but its services can reach whatever the real ones can. It gets
 its own context, and --reset removes it.
 
+--reset removes orch, its tasks and its data folder, which holds the volumes of
+process tasks. It lists the volumes and images that stay in Docker. With
+--delete-data, it deletes them too, even after an earlier reset. External and
+adopted volumes, mounted host folders and backups on targets always stay.
+
 Exit code 0: all hosts are nodes. 1: there is no cluster, with the reason. 2:
 some hosts failed, or the arguments or the inventory are invalid.`,
 		Example: "  orch bootstrap hosts.txt --install-docker\n" +
@@ -97,7 +102,8 @@ some hosts failed, or the arguments or the inventory are invalid.`,
 	flags.BoolVar(&f.InstallRestic, "install-restic", false,
 		"install restic for backups in the same way (default: as --install-docker)")
 	flags.BoolVar(&f.RequireDocker, "require-docker", false, "fail, not just warn, if a host has no Docker")
-	flags.BoolVar(&f.reset, "reset", false, "remove orch, its tasks and its data from the hosts")
+	flags.BoolVar(&f.reset, "reset", false, "remove orch, its tasks and its data folder from the hosts")
+	flags.BoolVar(&f.DeleteData, "delete-data", false, "with --reset: also delete its volumes and images in Docker")
 	flags.StringVar(&f.backup.from, "restore", "",
 		"restore a cluster from a `backup`: a target's name or URL, with --key, or a file")
 	f.backup.flags(cmd)
@@ -135,6 +141,9 @@ func (f *bootstrapFlags) prepare(cmd *cobra.Command, inventory string) (*bootstr
 	}
 	if f.ssh != "auto" && f.ssh != "system" {
 		return nil, cli.Exit(2, fmt.Sprintf("orch: --ssh %s: want auto or system", f.ssh))
+	}
+	if f.DeleteData && !f.reset {
+		return nil, cli.Exit(2, "orch: --delete-data needs --reset")
 	}
 	hosts, err := bootstrap.Read(cmd.Context(), inventory, cmd.InOrStdin())
 	if err != nil {
@@ -218,7 +227,10 @@ func (f *bootstrapFlags) run(cmd *cobra.Command, inventory string) error {
 	}
 	do := bootstrap.Run
 	if f.reset {
-		question := fmt.Sprintf("Remove orch, its tasks and its data from %d hosts?", len(f.Hosts))
+		question := fmt.Sprintf("Remove orch, its tasks and its data folder from %d hosts?", len(f.Hosts))
+		if f.DeleteData {
+			question = fmt.Sprintf("Remove orch from %d hosts, and delete its volumes and images?", len(f.Hosts))
+		}
 		if err := cli.Confirm(cmd, f.yes || f.DryRun, question); err != nil {
 			return err
 		}
@@ -284,7 +296,9 @@ const failedFile = "hosts.failed.txt"
 func (f *bootstrapFlags) writeFailed(cmd *cobra.Command, inventory string, r *bootstrap.Result) error {
 	retry := cmd.CommandPath()
 	if f.reset {
-		retry += " --reset"
+		if retry += " --reset"; f.DeleteData {
+			retry += " --delete-data"
+		}
 	} else if r.Cluster != "" {
 		name := r.Cluster
 		for _, other := range []string{f.context, f.join} {

@@ -1,0 +1,165 @@
+package bootstrap
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"orch/cmd/internal/shellwords"
+)
+
+// ownership says what in a host's Docker belongs to the node that is reset. Other clusters, such as those of
+// `orch run`, may use the same Docker. A reset that leaves something saves this beside the data folder, so that a later
+// one can still delete it.
+type ownership struct {
+	Clusters []string       `json:"clusters"` // ids
+	Images   []fetchedImage `json:"images"`
+}
+
+// fetchedImage is an entry of the agent's ledger, see agent/image/clean.
+type fetchedImage struct {
+	ID    string   `json:"id"` // empty: it is a stored image, whose name never moves to another
+	Names []string `json:"names"`
+}
+
+func (o *Options) ownershipFile() string { return o.DataDir + ".kept" }
+
+// remnant is something that orch has put into Docker.
+type remnant struct {
+	kind  string // container | network | volume | image
+	name  string
+	isOwn bool
+}
+
+// removal returns the command that deletes remnants of a kind.
+func removal(kind string, names ...string) string {
+	command := "docker " + kind + " rm"
+	if kind == "container" {
+		command += " --force --volumes"
+	}
+	for _, name := range names {
+		command += " " + shellwords.Quote(name)
+	}
+	return command
+}
+
+// parse returns the remnants in the output of remainsScript.
+func (o ownership) parse(listing string) (all []remnant) {
+	for line := range strings.Lines(listing) {
+		words := strings.Fields(line)
+		if len(words) != 3 {
+			continue
+		}
+		isIt := func(i fetchedImage) bool {
+			return slices.Contains(i.Names, words[1]) && (i.ID == "" || i.ID == words[2])
+		}
+		r := remnant{words[0], words[1], slices.Contains(o.Clusters, words[2])}
+		if r.kind == "image" {
+			r.isOwn = slices.ContainsFunc(o.Images, isIt)
+		}
+		if !slices.Contains(all, r) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// readOwnership returns that of the host's node, and of the nodes of earlier resets.
+func (h *hostRun) readOwnership(ctx context.Context) (o ownership, err error) {
+	var ledger []fetchedImage
+	for path, to := range map[string]any{h.ownershipFile(): &o, h.DataDir + "/images.json": &ledger} {
+		text, err := h.shell.Output(ctx, `[ ! -e "$1" ] || cat "$1"`, nil, path)
+		if err != nil {
+			return o, err
+		}
+		if err := json.Unmarshal([]byte(text), to); text != "" && err != nil {
+			h.warn(OpRemove, "%s is damaged, so what it lists is not deleted: %v", path, err)
+		}
+	}
+	if id, _, _ := h.Facts.member(); id != "" {
+		o.Clusters = append(o.Clusters, id)
+	}
+	o.Images = append(o.Images, ledger...)
+	return o, nil
+}
+
+// saveOwnership replaces the host's file, or removes it if nothing is owned.
+func (h *hostRun) saveOwnership(ctx context.Context, o ownership) error {
+	text, _ := json.Marshal(o) // strings can always be encoded
+	script := `cat >"$1.new" && mv "$1.new" "$1"`
+	if len(o.Clusters)+len(o.Images) == 0 {
+		script = `cat >/dev/null && rm -f "$1"`
+	}
+	_, err := h.shell.Output(ctx, script, strings.NewReader(string(text)), h.ownershipFile())
+	return err
+}
+
+func (h *hostRun) listRemains(ctx context.Context, o ownership) ([]remnant, error) {
+	if h.Facts.Docker == "" && h.Facts.DockerInstalled != dockerEngine {
+		return nil, nil
+	}
+	var pulled []string
+	for _, i := range o.Images {
+		if i.ID != "" {
+			pulled = append(pulled, i.Names...)
+		}
+	}
+	listing, err := h.shell.Output(ctx, remainsScript, nil, pulled...)
+	if err != nil {
+		return nil, fmt.Errorf("cannot list orch's volumes and images in Docker: %w", err)
+	}
+	return o.parse(listing), nil
+}
+
+// deleteRemains deletes the node's own remnants. Docker refuses those that other containers use.
+func (h *hostRun) deleteRemains(ctx context.Context, o ownership) error {
+	all, err := h.listRemains(ctx, o)
+	if err != nil {
+		return err
+	}
+	failed := map[remnant]error{}
+	for _, r := range all {
+		if r.isOwn {
+			_, failed[r] = h.shell.Output(ctx, "timeout 600 "+removal(r.kind, r.name), nil)
+		}
+	}
+	all, err = h.listRemains(ctx, o) // an image may have gone with another of its names
+	for _, r := range all {
+		if r.kind == "image" && failed[r] != nil { // others may share it
+			h.warn(OpDelete, "%v", failed[r])
+		} else {
+			err = errors.Join(err, failed[r])
+		}
+	}
+	return err
+}
+
+// reportRemains warns of what stays in Docker, and says how to delete it.
+func (h *hostRun) reportRemains(all []remnant) {
+	for _, kind := range []string{"container", "network", "volume", "image"} {
+		names := map[bool][]string{}
+		for _, r := range all {
+			if r.kind == kind {
+				names[r.isOwn] = append(names[r.isOwn], r.name)
+			}
+		}
+		own := strings.Join(names[true], ", ")
+		switch {
+		case own == "":
+		case h.DryRun && h.DeleteData:
+			h.warn(OpDelete, "these %ss would be deleted: %s", kind, own)
+		case h.DryRun && (kind == "container" || kind == "network"): // they go when the node leaves
+		case h.DeleteData:
+			h.warn(OpRemove, "these %ss stay in Docker: %s", kind, own)
+		default:
+			h.warn(OpRemove, "these %ss stay in Docker: %s; `--reset --delete-data` deletes them", kind, own)
+		}
+		if others := names[false]; len(others) > 0 {
+			h.warn(OpRemove, "%ss of another or an earlier cluster stay in Docker; to delete them, run there: %s",
+				kind, removal(kind, others...))
+		}
+	}
+}
