@@ -1,14 +1,13 @@
 package cli
 
 import (
-	"context"
+	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"orch/cmd/e2e"
+	"orch/engine/api"
 	"orch/internal/testseed"
 )
 
@@ -39,11 +39,12 @@ func TestFilesOfTheCaller(t *testing.T) {
 	}
 }
 
-// releases returns the number of releases of the stack.
-func releases(c *e2e.Local) int {
+// newestRelease returns the number and the outcome of the stack's newest release.
+func newestRelease(c *e2e.Local) (newest int, outcome string) {
 	c.Helper()
 	var all []struct {
-		Number string `json:"number"`
+		Number  int `json:"number,string"`
+		Outcome string
 	}
 	out, err := c.Command("stack", "releases", "crash", "-o", "json").Output()
 	if err != nil {
@@ -52,13 +53,37 @@ func releases(c *e2e.Local) int {
 	if err := json.Unmarshal(out, &all); err != nil {
 		c.Fatal(err)
 	}
-	newest := 0
 	for _, r := range all {
-		var n int
-		fmt.Sscan(r.Number, &n)
-		newest = max(newest, n)
+		if r.Number > newest {
+			newest, outcome = r.Number, r.Outcome
+		}
 	}
-	return newest
+	return newest, outcome
+}
+
+// startUpdate starts `orch run`, and if asked waits until that has printed its release. The function that it returns
+// kills the command, which runs an engine itself if it has found none, and reports whether it has printed a release.
+func startUpdate(c *e2e.Local, await bool, args ...string) (end func() (isAcknowledged bool)) {
+	cmd := c.Command(append([]string{"run"}, args...)...)
+	out, err := cmd.StdoutPipe()
+	e2e.Must(c.T, err)
+	e2e.Must(c.T, cmd.Start())
+	isAcknowledged := sync.OnceValue(func() bool {
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			if strings.HasPrefix(lines.Text(), "Stack crash: release ") {
+				return true
+			}
+		}
+		return false
+	})
+	if await && !isAcknowledged() {
+		c.Fatalf("orch run has made no release: %v", cmd.Wait())
+	}
+	return func() bool {
+		_ = cmd.Process.Kill() // it may have ended with its engine
+		defer cmd.Wait()
+		return isAcknowledged()
+	}
 }
 
 // The engine is killed at random moments, also during an update. No acknowledged release is lost, no task is touched
@@ -90,34 +115,30 @@ stack("crash", services = [
 	acknowledged := 1
 	for round := range 10 {
 		when := fmt.Sprintf("round %d", round)
-		var updating sync.WaitGroup
+		endUpdate := func() bool { return false }
 		if round%2 == 1 {
-			updating.Go(func() {
-				// If the engine is dead already, the command runs one itself, until it is killed in turn.
-				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-				defer cancel()
-				cmd := exec.CommandContext(ctx, e2e.Orch(), "run", path,
-					"--set", "word="+fmt.Sprint("w", round))
-				cmd.Env = append(os.Environ(), "ORCH_HOME="+c.Home, "ORCH_CONTEXT=local")
-				out, _ := e2e.Logged(t, cmd).CombinedOutput() // fails if the engine is killed meanwhile
-				if strings.Contains(string(out), "Stack crash: release ") &&
-					!strings.Contains(string(out), "unchanged") {
-					acknowledged++
-				}
-			})
+			// On a busy machine, the engine would always be dead before the release is sent.
+			endUpdate = startUpdate(c, round%4 == 1, path, "--set", fmt.Sprint("word=w", round))
 		}
 		pause := time.NewTimer(time.Duration(r.IntN(300)) * time.Millisecond)
 		<-pause.C
 		c.Kill()
-		updating.Wait()
+		if endUpdate() {
+			acknowledged++
+		}
 		c.Start()
-		if n := releases(c); n < acknowledged {
+		if n, _ := newestRelease(c); n < acknowledged {
 			t.Fatalf("%s: %d releases, %d were acknowledged", when, n, acknowledged)
 		} else {
 			acknowledged = n // a release may be committed though its response was lost
 		}
 		steady(when)
 	}
+	// Before its rollout has begun, the last release has four ready tasks, too.
+	c.Eventually("the last release has succeeded", func() bool {
+		_, outcome := newestRelease(c)
+		return outcome == api.OutcomeSucceeded
+	})
 	c.Eventually("four tasks and no more", func() bool {
 		n, versions := 0, map[string]bool{}
 		for id, task := range c.Tasks() {
