@@ -77,7 +77,7 @@ func TestRowsAreImmutable(t *testing.T) {
 func TestLogsCoverApply(t *testing.T) {
 	sets, drawn := map[uint32]int{}, 0
 	effective, written := map[protoreflect.Name]int{}, map[protoreflect.FullName]int{}
-	for seed := range 100 {
+	for seed := range 300 { // enough that new fields, which shift all draws, leave no kind out
 		s, log := state.New(), logs.Example(seed)
 		for i, e := range log {
 			c := e.command()

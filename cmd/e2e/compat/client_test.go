@@ -168,6 +168,9 @@ func TestPlaybooksHaveNoChanges(t *testing.T) {
 		f.then(t, func(t *testing.T) {
 			f.serve(t)
 			for _, stack := range f.View().Stacks() {
+				if stack.Name == "built" { // a plan doesn't run its command, so it always shows a change
+					continue
+				}
 				releases := f.View().Releases(stack.Name)
 				params := filepath.Join(t.TempDir(), "params.json")
 				text := cmp.Or(releases[len(releases)-1].ParamsJson, "{}")

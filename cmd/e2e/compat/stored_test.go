@@ -55,6 +55,9 @@ func TestTablesAreFilled(t *testing.T) {
 			if proto.GetExtension(table.Options(), api.E_Since).(uint32) > f.View().Cluster().Version {
 				continue
 			}
+			if table.Name() == "ci_token" { // only a CI system can fill it, and its rows last for minutes
+				continue
+			}
 			if !slices.ContainsFunc(rows, func(r *api.Record) bool { return tableOf(r) == table }) {
 				t.Errorf("the table %s is empty: fill it in write-fixtures.sh", table.Name())
 			}
@@ -147,7 +150,7 @@ func TestBackupIsRestored(t *testing.T) {
 		v := replay(t, f.path("restored"))
 		ofNodes := func(r *api.Record) bool {
 			return r.GetCluster() != nil || r.GetNode() != nil || r.GetSlot() != nil || r.GetTask() != nil ||
-				r.GetVolume() != nil
+				r.GetVolume() != nil || r.GetBackupRun().GetKind() == api.RunRestore // the mark of the restore
 		}
 		kept := slices.DeleteFunc(f.storedRows(t, latest), ofNodes)
 		requireSameRows(t, kept, slices.DeleteFunc(rowsOf(t, v), ofNodes))

@@ -2,8 +2,8 @@
 # write-fixtures.sh RELEASE BINARY: has a release's binary write testdata/releases/RELEASE.tar.gz.
 #
 # The binary runs in namespaces of its own, with only a loopback address and an empty /tmp. So it changes nothing on
-# this machine, no process outlives it, and the fixtures hold no name or path of this machine. That needs unshare and
-# ip, and root or user namespaces. For a new table, add a command that fills it: TestTablesAreFilled insists.
+# this machine, no process outlives it, and the fixtures hold no name or path of this machine. That needs unshare, ip
+# and restic, and root or user namespaces. For a new table, add a command that fills it: TestTablesAreFilled insists.
 set -eu
 if [ "${1-}" != inside ]; then
 	[ $# = 2 ] || { echo "usage: $0 RELEASE BINARY" >&2; exit 2; }
@@ -82,7 +82,7 @@ if says trust orch cluster --help; then
 fi
 if says undelete orch volume --help; then
 	printf first | orch secret create shared -
-	orch run -d rotated.star --set stack=one
+	orch run -d rotated.star --set stack=rotated
 	orch run -d rotated.star --set stack=two
 	printf second | orch secret rotate shared --from -
 	orch stack rm two --yes
@@ -94,6 +94,16 @@ if has build; then
 	orch run -d built.star
 else
 	rm built.star image.sh
+fi
+if has backup; then
+	mkdir /tmp/target
+	orch backup target add disk /tmp/target --save-key /tmp/disk.key
+	orch run -d saved.star
+	orch backup run saved/data
+	orch operator add team --role deploy --stack shop --out /tmp/team.json
+	orch operator allow team bind:/srv/shop
+else
+	rm saved.star
 fi
 keep log
 
