@@ -168,8 +168,8 @@ func TestNodes(t *testing.T) {
 		t.Errorf("removed: %v", r)
 	}
 	apply(10*day+1, remove("a"), "")
-	if r := s.View().Cluster().Removed; len(r) != 2 || r[0].Id != "b2" || r[1].Id != "a" {
-		t.Errorf("removed, the oldest forgotten: %v", r)
+	if r := s.View().Cluster().Removed; len(r) != 3 || r[2].Id != "a" {
+		t.Errorf("removed: %v", r)
 	}
 }
 

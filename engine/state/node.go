@@ -13,6 +13,10 @@ import (
 // that it might still hold is valid.
 const rememberRemoved = 10 * 24 * time.Hour
 
+// From the command set keepsRemoved on, the newest keptRemoved are remembered at any age. A host that was off when it
+// was removed may come back much later, and removed engines that have a quorum among them renew their certificates.
+const keepsRemoved, keptRemoved = 12, 256
+
 // putNode creates a node, or replaces its row. A node keeps its first key: an empty key_digest
 // leaves it as it is.
 func (w *writer) putNode(n *api.Node) error {
@@ -80,8 +84,9 @@ func (w *writer) removeNode(r *api.RemoveNode) error {
 	}
 	c := proto.CloneOf(old)
 	c.Removed = nil
-	for _, gone := range old.Removed {
-		recent := w.now.AsTime().Sub(gone.At.AsTime()) <= rememberRemoved
+	for i, gone := range old.Removed {
+		recent := w.now.AsTime().Sub(gone.At.AsTime()) <= rememberRemoved ||
+			w.set >= keepsRemoved && len(old.Removed)-i < keptRemoved
 		if gone.Id != n.Id && (recent || len(w.VolumesAt(gone.Id)) > 0 || len(w.VolumesOn(gone.Id)) > 0) {
 			c.Removed = append(c.Removed, gone)
 		}

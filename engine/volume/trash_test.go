@@ -181,6 +181,7 @@ func TestRemovedNodesAreRememberedWhileRowsNameThem(t *testing.T) {
 	r.must(r.NodeRemove("a"))
 	r.must(r.NodeRemove("b"))
 	r.pass(1000 * time.Hour)
+	r.CommandSet = 11 // later ones forget no node this soon
 	r.must(r.NodeRemove("c"))
 	require.Len(t, r.view().Cluster().Removed, 2)
 	r.must(r.Abandon("a"))

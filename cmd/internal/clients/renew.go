@@ -29,10 +29,7 @@ type renewer struct {
 }
 
 // halfExpired reports whether the certificate is past half of its lifetime.
-func (r *renewer) halfExpired() bool {
-	leaf := r.wallet.Leaf()
-	return time.Now().After(leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore) / 2))
-}
+func (r *renewer) halfExpired() bool { return ca.IsDue(r.wallet.Leaf(), 0.5, time.Now()) }
 
 // renew gets a new certificate and saves it in the context, unless that is only given.
 func (r *renewer) renew(ctx context.Context) error {
@@ -59,7 +56,11 @@ func (r *renewer) renew(ctx context.Context) error {
 
 // walletCredentials returns an operator's key and credentials as a ca.Wallet takes them.
 func walletCredentials(key *ecdsa.PrivateKey, creds *api.OperatorCredentials) ca.Credentials {
-	return ca.Credentials{Key: key, Certificate: creds.Certificate, Roots: creds.Roots, Bridges: creds.Bridges}
+	c := ca.Credentials{Key: key, Certificate: creds.Certificate, Roots: creds.Roots, Bridges: creds.Bridges}
+	for _, e := range creds.Engines {
+		c.Engines = append(c.Engines, e.NodeId)
+	}
+	return c
 }
 
 // renewAfter renews the certificate if err, the result of a request, demands it. It reports whether the request should

@@ -10,17 +10,20 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/security/ca"
+	"orch/internal/wake"
 )
 
 const (
 	renewRetry   = 5 * time.Second // the mean pause after a renewal failed
 	renewTimeout = 10 * time.Second
+	// dueInterval is how often the certificate is compared with the clock. A timer would miss a suspend, or a jump.
+	dueInterval = 30 * time.Second
 )
 
 // keepCertificate renews the certificate after 50 to 80 % of its lifetime, and
 // when the cluster requests it.
 func (d *Daemon) keepCertificate(ctx context.Context) error {
-	due := time.NewTimer(d.renewIn())
+	share, due := 0.5+0.3*rand.Float64(), time.NewTimer(0)
 	defer due.Stop()
 	logged := "" // the last error, which is logged once
 	for {
@@ -28,12 +31,16 @@ func (d *Daemon) keepCertificate(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-due.C:
+			if leaf := d.wallet.Leaf(); logged == "" && leaf != nil && !ca.IsDue(leaf, share, time.Now()) {
+				due.Reset(wake.Aligned(dueInterval))
+				continue
+			}
 		case <-d.renew.C():
 		}
 		err := d.renewOnce(ctx)
 		if err == nil {
 			logged = ""
-			due.Reset(d.renewIn())
+			due.Reset(dueInterval)
 			continue
 		}
 		if text := err.Error(); text != logged && ctx.Err() == nil {
@@ -42,17 +49,6 @@ func (d *Daemon) keepCertificate(ctx context.Context) error {
 		}
 		due.Reset(renewRetry/2 + rand.N(renewRetry))
 	}
-}
-
-// renewIn returns the time until the certificate should be renewed.
-func (d *Daemon) renewIn() time.Duration {
-	leaf := d.wallet.Leaf()
-	if leaf == nil {
-		return 0
-	}
-	life := leaf.NotAfter.Sub(leaf.NotBefore.Add(ca.Backdated))
-	at := leaf.NotBefore.Add(ca.Backdated + time.Duration(float64(life)*(0.5+0.3*rand.Float64())))
-	return max(time.Until(at), 0)
 }
 
 func (d *Daemon) renewOnce(ctx context.Context) error {

@@ -8,6 +8,7 @@
 //	membership.json  api.Membership: certificate, roots, engines
 //	host.json        Settings
 //	raft.db, snapshots/   an engine's log
+//	clock.json       see Clock
 //	layers/          an engine's layers of images
 //	restored.json    see Restored
 //	cluster-backup/  restic's cache for the backups of the cluster's state
@@ -234,6 +235,9 @@ func (f *Folder) Credentials() ca.Credentials {
 	c := ca.Credentials{
 		Certificate: f.membership.GetCertificate(), Roots: f.membership.GetRoots(), Bridges: f.membership.GetBridges(),
 	}
+	for _, e := range f.membership.GetEngines() {
+		c.Engines = append(c.Engines, e.NodeId)
+	}
 	if f.open != nil {
 		c.Key = f.open.Node
 	}
@@ -248,7 +252,7 @@ func (f *Folder) Leave() error {
 	var failed error
 	names := []string{
 		"membership.json", "keys.json", "node-id", "host.json", "raft.db", "snapshots", Layers,
-		BackupCache, restoredFile,
+		BackupCache, restoredFile, Clock,
 	}
 	for _, name := range names {
 		failed = errors.Join(failed, os.RemoveAll(f.path(name)))
@@ -260,10 +264,15 @@ func (f *Folder) Leave() error {
 	return f.readFresh()
 }
 
+// Clock is the file in which an engine records when it last ran: a fitness.Timeline.
+const Clock = "clock.json"
+
 // ForgetLog deletes an engine's log and layers, because the node is no longer an engine.
 func (f *Folder) ForgetLog() error {
-	if err := errors.Join(os.RemoveAll(f.path("raft.db")), os.RemoveAll(f.path("snapshots"))); err != nil {
-		return fmt.Errorf("cannot remove the engine's log: %w", err)
+	for _, name := range []string{"raft.db", "snapshots", Clock} {
+		if err := os.RemoveAll(f.path(name)); err != nil {
+			return fmt.Errorf("cannot remove the engine's log: %w", err)
+		}
 	}
 	if err := f.UpdateKeys(func(k *Keys) { *k = Keys{Node: k.Node, Disk: k.Disk} }); err != nil {
 		return err

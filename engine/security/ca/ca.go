@@ -76,10 +76,9 @@ func New() (*Authority, error) {
 }
 
 func authority(name pkix.Name) *x509.Certificate {
-	now := time.Now()
 	return &x509.Certificate{
 		SerialNumber: serial(), Subject: name,
-		NotBefore: now.Add(-Backdated), NotAfter: now.Add(caLife),
+		NotBefore: time.Unix(0, 0), NotAfter: time.Now().Add(caLife), // the clock may be ahead, and a CA stays
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 }

@@ -1,6 +1,7 @@
 package ca
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
@@ -23,6 +24,7 @@ type Credentials struct {
 	Certificate []byte // nil: none yet
 	Roots       [][]byte
 	Bridges     [][]byte
+	Engines     []string // node ids of the known engines, whose certificates are accepted after they have expired
 }
 
 // Wallet holds the credentials for new connections. They can be replaced at any time. All methods may be
@@ -49,7 +51,7 @@ func (w *Wallet) Set(c Credentials) error {
 		if err != nil {
 			return fmt.Errorf("the CA's certificate can't be read: %w", err)
 		}
-		roots.AddCert(root)
+		roots.AddCert(undated(root))
 	}
 	pair := &tls.Certificate{}
 	var leaf *x509.Certificate
@@ -116,30 +118,31 @@ func (w *Wallet) Client(proto string) *tls.Config {
 		VerifyConnection: func(s tls.ConnectionState) error {
 			w.mu.RLock()
 			defer w.mu.RUnlock()
-			return verifyServer(s.PeerCertificates, w.roots)
+			return w.verifyServer(s.PeerCertificates)
 		},
 	}
 }
 
-func verifyServer(chain []*x509.Certificate, roots *x509.CertPool) error {
+// verifyServer returns an error unless a chain is that of an engine. w.mu is held.
+func (w *Wallet) verifyServer(chain []*x509.Certificate) error {
 	if len(chain) == 0 {
 		return errors.New("the engine has no certificate")
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: intermediates(chain), DNSName: ServerName,
+	_, err := undated(chain[0]).Verify(x509.VerifyOptions{
+		Roots: w.roots, Intermediates: intermediates(chain), DNSName: ServerName,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	})
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {
 		return errors.New("its certificate is of another cluster")
 	}
-	return err
+	return cmp.Or(err, w.checkDates(chain[0], time.Now()))
 }
 
 func intermediates(chain []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		pool.AddCert(c)
+		pool.AddCert(undated(c))
 	}
 	return pool
 }
@@ -154,10 +157,10 @@ func JoinClient(digest string) *tls.Config {
 			roots := x509.NewCertPool()
 			for _, c := range s.PeerCertificates {
 				if c.IsCA && Digest(c.Raw) == digest {
-					roots.AddCert(c)
+					roots.AddCert(undated(c))
 				}
 			}
-			return verifyServer(s.PeerCertificates, roots)
+			return (&Wallet{roots: roots}).verifyServer(s.PeerCertificates)
 		},
 	}
 }
@@ -169,8 +172,8 @@ type Identity struct {
 	Level  string // operators: admin | deploy | view
 	Key    string // digest of the public key, whose private key the peer has
 	Issued time.Time
-	// Verified reports whether the certificate is valid now and signed by a trusted CA. Otherwise it proves
-	// only the possession of the key.
+	// Verified reports whether the certificate is signed by a trusted CA, and its dates are accepted (see dates.go).
+	// Otherwise it proves only the possession of the key.
 	Verified bool
 	// Local reports whether the peer uses the socket of this host's daemon.
 	Local bool
@@ -184,21 +187,18 @@ func (w *Wallet) Identify(s *tls.ConnectionState) Identity {
 		return Identity{}
 	}
 	leaf := s.PeerCertificates[0]
-	id := Identity{ID: leaf.Subject.CommonName, Issued: leaf.NotBefore.Add(Backdated)}
-	if len(leaf.Subject.Organization) == 1 {
-		id.Role = Role(leaf.Subject.Organization[0])
-	}
+	id := Identity{Role: roleOf(leaf), ID: leaf.Subject.CommonName, Issued: leaf.NotBefore.Add(Backdated)}
 	if len(leaf.Subject.OrganizationalUnit) == 1 {
 		id.Level = leaf.Subject.OrganizationalUnit[0]
 	}
 	id.Key, _ = KeyDigest(leaf.PublicKey)
 	w.mu.RLock()
-	roots := w.roots
+	roots, isCurrent := w.roots, w.checkDates(leaf, time.Now()) == nil
 	w.mu.RUnlock()
-	_, err := leaf.Verify(x509.VerifyOptions{
+	_, err := undated(leaf).Verify(x509.VerifyOptions{
 		Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
-	id.Verified = err == nil
+	id.Verified = err == nil && isCurrent
 	return id
 }
 

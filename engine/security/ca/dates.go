@@ -1,0 +1,53 @@
+package ca
+
+import (
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Certificates expire so that hosts which have left the cluster lose their access. Dates must never keep the cluster's
+// own engines apart: only their leader can renew a certificate.
+
+// undated returns a copy of a certificate that x509 accepts at any time.
+func undated(c *x509.Certificate) *x509.Certificate {
+	always := *c
+	always.NotBefore, always.NotAfter = time.Time{}, time.Date(9999, time.December, 31, 0, 0, 0, 0, time.UTC)
+	return &always
+}
+
+func roleOf(c *x509.Certificate) Role {
+	if len(c.Subject.Organization) != 1 {
+		return ""
+	}
+	return Role(c.Subject.Organization[0])
+}
+
+// checkDates returns an error if a peer's certificate doesn't count at a time. A node's counts before its start, which
+// only shows that one of two clocks is wrong. w.mu is held.
+func (w *Wallet) checkDates(peer *x509.Certificate, now time.Time) error {
+	const layout = time.DateTime + " MST"
+	switch role := roleOf(peer); {
+	case role == Operator && now.Before(peer.NotBefore):
+		return fmt.Errorf("its certificate is not valid before %s", peer.NotBefore.Format(layout))
+	case !now.After(peer.NotAfter), role == Engine && w.isStillEngine(peer):
+		return nil
+	}
+	return fmt.Errorf("its certificate expired at %s, and this machine's clock shows %s: correct the clock that is "+
+		"wrong, or start the cluster's other engines", peer.NotAfter.Format(layout), now.UTC().Format(layout))
+}
+
+// isStillEngine reports whether the holder of an engine's certificate is an engine, as far as this wallet can know: it
+// was one when the wallet last heard from the cluster, or its certificate is no older than the wallet's own.
+func (w *Wallet) isStillEngine(peer *x509.Certificate) bool {
+	return slices.Contains(w.creds.Engines, peer.Subject.CommonName) ||
+		w.leaf != nil && roleOf(w.leaf) == Engine && !peer.NotAfter.Before(w.leaf.NotAfter)
+}
+
+// IsDue reports whether a certificate should be renewed: a share of its lifetime (0 to 1) has passed, or a clock that
+// was ahead has dated it in the future.
+func IsDue(c *x509.Certificate, share float64, now time.Time) bool {
+	issued := c.NotBefore.Add(Backdated)
+	return now.Before(c.NotBefore) || float64(now.Sub(issued)) >= share*float64(c.NotAfter.Sub(issued))
+}
