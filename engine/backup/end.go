@@ -147,8 +147,10 @@ func (p *pass) backupOf(s *subject, run *api.BackupRun) *api.Backup {
 	w := run.Work
 	// Retention and lateness depend on this time, so a node with a wrong clock must not move it out of its run.
 	taken := later(run.CreatedAt.AsTime(), earlier(w.TakenAt.AsTime(), p.now))
-	if len(s.backups) > 0 && s.backups[0].TakenAt.AsTime().Sub(taken).Abs() < time.Microsecond {
-		taken = s.backups[0].TakenAt.AsTime().Add(time.Nanosecond) // there must be an order
+	if len(s.backups) > 0 { // there must be an order, also after the clock was set back
+		if last := s.backups[0].TakenAt.AsTime(); last.Sub(taken).Abs() < time.Microsecond || last.After(p.now) {
+			taken = last.Add(time.Nanosecond)
+		}
 	}
 	return &api.Backup{
 		Subject: s.id, Id: w.Snapshot, Target: run.Target, Copy: run.Copy, TakenAt: timestamppb.New(taken),

@@ -19,7 +19,7 @@ const (
 // scheduleForget starts the runs that remove the expired backups of a subject from their targets.
 func (p *pass) scheduleForget(s *subject) {
 	expired := filter(s.backups, func(b *api.Backup) bool { return b.ExpiredAt != nil })
-	if len(expired) == 0 || !p.reached(heldUntil(p.v)) {
+	if len(expired) == 0 || p.leap != 0 || !p.reached(heldUntil(p.v)) {
 		return
 	}
 	for _, target := range p.v.BackupTargets() {

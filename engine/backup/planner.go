@@ -22,6 +22,10 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 // Planner is the leader's loop. It only remembers where to look, so the zero value is right at any time: it looks at
 // everything, and assumes that the cluster's state has changed. It is for one goroutine.
 type Planner struct {
+	// Leap is how far the clock has jumped ahead, or back if it is negative, while it may be wrong. No backup expires
+	// or is removed unless it is 0.
+	Leap time.Duration
+
 	// due has the stacks that have anything to do with backups, and when to look at each again; zero: when it changes.
 	// The cluster's state is the stack "".
 	due     map[string]time.Time
@@ -47,7 +51,7 @@ func (p *Planner) Next(v state.View, now time.Time) (commands []*api.Command, wa
 	clear(p.dirty)
 	for _, stack := range stacks {
 		subjects := subjectsOf(v, stack)
-		pass := &pass{v: v, now: now, changed: p.changed, urgent: p.urgent, started: started}
+		pass := &pass{v: v, now: now, leap: p.Leap, changed: p.changed, urgent: p.urgent, started: started}
 		for _, s := range subjects {
 			pass.plan(s)
 		}
@@ -162,7 +166,8 @@ func isAlike(a, b *api.Node) bool {
 type pass struct {
 	v        state.View
 	now      time.Time
-	changed  uint64 // as in Planner
+	leap     time.Duration // as in Planner, like the next two
+	changed  uint64
 	urgent   map[string]uint64
 	started  map[[2]string]int // runs that this and other passes over the same view start, by node and target
 	commands []*api.Command
@@ -173,6 +178,9 @@ type pass struct {
 
 // plan takes the steps that are due for a subject. What follows from the end of a run is left to the next pass.
 func (p *pass) plan(s *subject) {
+	if p.redate(s) {
+		return
+	}
 	before := len(p.commands)
 	if p.endRuns(s); len(p.commands) > before {
 		return

@@ -43,7 +43,7 @@ func (u period) promised(b *api.Backup) int64 {
 // expire returns the backups of a track that are given up now that it has a new one. t may be nil. Retention runs at
 // no other time, so nothing expires while backups fail.
 func (p *pass) expire(t *track, made *api.Backup) (expired []*api.Backup) {
-	if t == nil || t.spec == nil || p.now.Before(heldUntil(p.v)) {
+	if t == nil || t.spec == nil || p.leap != 0 || p.now.Before(heldUntil(p.v)) {
 		return nil
 	}
 	all := slices.Concat([]*api.Backup{made}, t.usable)

@@ -42,8 +42,9 @@ func (s *subject) retryAt(v state.View, last *api.BackupRun, every time.Duration
 		return time.Time{}
 	}
 	end, pause := last.EndedAt.AsTime(), firstRetry
+	follows := func(at time.Time) bool { return at.After(end) && !state.IsMisdated(at, end) }
 	switch {
-	case s.release.GetCreatedAt().AsTime().After(end), v.BackupTarget(last.Target).GetUpdatedAt().AsTime().After(end):
+	case follows(s.release.GetCreatedAt().AsTime()), follows(v.BackupTarget(last.Target).GetUpdatedAt().AsTime()):
 		return time.Time{} // that may have been the repair
 	case last.Outcome == api.OutcomeCancelled:
 		pause = lastRetry

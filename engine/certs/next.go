@@ -14,6 +14,9 @@ import (
 	"orch/engine/state"
 )
 
+// InternalLife is the lifetime of the certificates of the cluster's own CA.
+const InternalLife = 90 * 24 * time.Hour
+
 const (
 	// since is the command set that has certificates.
 	since = 5
@@ -197,7 +200,7 @@ func (p *planner) name(name string, issuers []string) {
 	if p.withdraw(c) {
 		return
 	}
-	if len(c.GetChain()) > 0 && slices.Contains(issuers, c.Issuer) && !p.over(c.RenewsAt) {
+	if len(c.GetChain()) > 0 && slices.Contains(issuers, c.Issuer) && !p.isPostdated(c) && !p.over(c.RenewsAt) {
 		return
 	}
 	if p.view.IsRehearsal() && !slices.Contains(issuers, api.TLSInternal) {
@@ -238,10 +241,21 @@ func (p *planner) name(name string, issuers []string) {
 
 // free reports whether an issuer may be asked for a certificate now.
 func (p *planner) free(c *api.Certificate, issuer string) bool {
-	if i := p.view.Issuer(issuer); i.GetAccount() == "" && !p.over(i.GetFailure().GetRetryAt()) {
+	if i := p.view.Issuer(issuer); i.GetAccount() == "" && !p.mayRetry(i.GetFailure()) {
 		return false
 	}
-	return p.over(failure(c, issuer).GetRetryAt())
+	return p.mayRetry(failure(c, issuer))
+}
+
+// mayRetry reports whether the pause after a failure is over. f may be nil.
+func (p *planner) mayRetry(f *api.CertificateFailure) bool {
+	return state.IsMisdated(f.GetAt().AsTime(), p.now) || p.over(f.GetRetryAt())
+}
+
+// isPostdated reports whether the cluster has signed a certificate while its clock was ahead, so that clients take it
+// for not yet valid.
+func (p *planner) isPostdated(c *api.Certificate) bool {
+	return c.Issuer == api.TLSInternal && c.ExpiresAt.AsTime().Sub(p.now) > InternalLife+time.Hour
 }
 
 // from plans the next step towards a certificate from an issuer.
@@ -262,7 +276,7 @@ func (p *planner) from(name, issuer string) {
 func (p *planner) contacts() {
 	for _, d := range p.settings.Directories {
 		if i := p.view.Issuer(d.Url); i.GetAccount() != "" && i.Email != p.settings.Email &&
-			p.over(i.Failure.GetRetryAt()) {
+			p.mayRetry(i.Failure) {
 			p.step(Step{Kind: Register, Issuer: d.Url})
 		}
 	}

@@ -134,6 +134,20 @@ func TestNext(t *testing.T) {
 		"own":           {world: world{tls: api.TLSSecret}},
 		"older engines": {world: world{tls: api.TLSAcme, set: 4}},
 
+		"signed by a clock that was ahead": {
+			world: world{
+				tls: api.TLSInternal, issuers: []*api.Issuer{{Id: api.TLSInternal}},
+				certificates: issued(api.TLSInternal, nil),
+			},
+			after: -InternalLife, want: "sign " + CA(api.TLSInternal) + " shop.test",
+		},
+		"failed while the clock was ahead": {
+			world: world{tls: api.TLSAcme, issuers: accounts, certificates: []*api.Certificate{
+				{Name: host, Failures: []*api.CertificateFailure{failed(first, time.Minute)}},
+			}},
+			after: -48 * time.Hour, want: "order a.test shop.test",
+		},
+
 		"no key":     {world: world{tls: api.TLSAcme}, want: "create a.test"},
 		"no account": {world: world{tls: api.TLSAcme, issuers: []*api.Issuer{{Id: first}}}, want: "register a.test"},
 		"account":    {world: world{tls: api.TLSAcme, issuers: accounts}, want: "order a.test shop.test"},

@@ -41,7 +41,7 @@ func rotates(v state.View, now time.Time) bool {
 	if !secured(v) {
 		return k != nil
 	}
-	return k == nil || !rotation(k).After(now)
+	return k == nil || !rotation(k).After(now) || state.IsMisdated(k.RotatedAt.AsTime(), now)
 }
 
 // rotation returns when keys of session tickets are replaced.
@@ -68,7 +68,7 @@ func Rotated(v state.View, fresh [][]byte, now time.Time) *api.TicketKeys {
 	case !secured(v):
 	case len(old.GetKeys()) < 2:
 		next.Keys = fresh
-	case now.Sub(due) >= ticketRotation: // there was no leader: the key in use has tickets that are too old
+	case now.Sub(due).Abs() >= ticketRotation: // no leader, or a wrong clock: the key in use has tickets of any age
 		next.Keys = [][]byte{old.Keys[1], fresh[0]}
 	default: // also after a late rotation, the next one deletes the previous key in time
 		next.Keys, next.RotatedAt = [][]byte{old.Keys[1], fresh[0], old.Keys[0]}, timestamppb.New(due)

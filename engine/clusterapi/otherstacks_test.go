@@ -85,6 +85,7 @@ func wants(t *testing.T, what string, err error, want string) {
 // what to write.
 func TestReferencesToOtherStacks(t *testing.T) {
 	d := newDesk(t)
+	d.world.JobsEnd = true
 	job := container("backup", "backbone!")
 	job.Mode, job.Replicas, job.Job = "job", 0, &api.JobPolicy{Completions: 1, Parallelism: 1}
 	d.must(stackOf("infra",

@@ -100,3 +100,11 @@ func (t *targets) forgetLeader() {
 		t.planner = &backup.Planner{}
 	}
 }
+
+// JumpClock moves the clock. The backups' loop doubts it until the jumps add up to 0.
+func (w *World) JumpClock(by time.Duration) {
+	w.Now = w.Now.Add(by)
+	if p := w.targets.planner; p != nil {
+		*p = backup.Planner{Leap: p.Leap + by}
+	}
+}

@@ -8,16 +8,14 @@ import (
 	"math/big"
 	"time"
 
+	"orch/engine/certs"
 	"orch/engine/security/ca"
 )
 
 // The cluster's own CA for host names. It isn't that of the nodes: clients that trust it for a name must not thereby
 // trust it for anything else, and a node's certificate must not identify a web site.
 
-const (
-	rootLife = 20 * 365 * 24 * time.Hour
-	leafLife = 90 * 24 * time.Hour
-)
+const rootLife = 20 * 365 * 24 * time.Hour
 
 // newRoot returns the certificate (DER) of a new CA for host names.
 func newRoot(key *ecdsa.PrivateKey, cluster string, now time.Time) ([]byte, error) {
@@ -27,7 +25,7 @@ func newRoot(key *ecdsa.PrivateKey, cluster string, now time.Time) ([]byte, erro
 	}
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "orch host names of " + cluster},
-		NotBefore: now.Add(-ca.Backdated), NotAfter: now.Add(rootLife),
+		NotBefore: time.Unix(0, 0), NotAfter: now.Add(rootLife), // the clock may be ahead, and a CA stays
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	return x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
@@ -47,7 +45,7 @@ func signLeaf(
 	}
 	template := &x509.Certificate{
 		SerialNumber: serial, DNSNames: []string{name},
-		NotBefore: now.Add(-ca.Backdated), NotAfter: now.Add(leafLife),
+		NotBefore: now.Add(-ca.Backdated), NotAfter: now.Add(certs.InternalLife),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	return x509.CreateCertificate(rand.Reader, template, parent, public, signer)

@@ -57,7 +57,7 @@ func (s *service) dueAt() time.Time {
 	if s.view.IsRehearsal() {
 		return time.Time{}
 	}
-	next, err := NextRun(s.svc)
+	next, err := NextRun(s.svc, s.now)
 	if err != nil {
 		return time.Time{} // refused when it was declared
 	}
@@ -78,7 +78,7 @@ func (s *service) replaced() bool {
 
 // NextRun returns when a scheduled job is due next, in its time zone: after the start of its newest run, and after its
 // end. The time has passed if the run could not start yet, or if the newest run is still in progress.
-func NextRun(job *api.Service) (time.Time, error) {
+func NextRun(job *api.Service, now time.Time) (time.Time, error) {
 	from := job.CreatedAt.AsTime()
 	if job.Run != nil {
 		from = job.Run.StartedAt.AsTime()
@@ -86,12 +86,19 @@ func NextRun(job *api.Service) (time.Time, error) {
 			from = e.AsTime()
 		}
 	}
-	return NextRunAfter(job, from)
+	next, err := timesOf(job, now)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if state.IsMisdated(from, now) { // like cron, it follows a corrected clock
+		from = now.Add(-time.Minute)
+	}
+	return next(from), nil
 }
 
 // NextRunAfter returns when a scheduled job is due next after a time.
 func NextRunAfter(job *api.Service, from time.Time) (time.Time, error) {
-	next, err := timesOf(job)
+	next, err := timesOf(job, from)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -100,7 +107,7 @@ func NextRunAfter(job *api.Service, from time.Time) (time.Time, error) {
 
 // timesOf returns a function that returns the first time of a job's schedule after another time, in its time zone. A
 // schedule has no times before the release that set it.
-func timesOf(job *api.Service) (next func(time.Time) time.Time, err error) {
+func timesOf(job *api.Service, now time.Time) (next func(time.Time) time.Time, err error) {
 	zone, err := hours.Zone(job.Spec.Job.GetTimeZone())
 	if err != nil {
 		return nil, err
@@ -110,7 +117,7 @@ func timesOf(job *api.Service) (next func(time.Time) time.Time, err error) {
 		return nil, err
 	}
 	return func(from time.Time) time.Time {
-		if changed := job.ScheduleChangedAt.AsTime(); from.Before(changed) {
+		if changed := job.ScheduleChangedAt.AsTime(); from.Before(changed) && !state.IsMisdated(changed, now) {
 			from = changed
 		}
 		return schedule.Next(from.In(zone))
@@ -125,7 +132,7 @@ func (s *service) skipped(run *api.JobRun) (n uint32) {
 	if s.svc.Spec.Job.GetSchedule() == "" || s.svc.Spec.Job.GetConcurrency() == api.ConcurrencyReplace {
 		return 0
 	}
-	next, err := timesOf(s.svc)
+	next, err := timesOf(s.svc, s.now)
 	if err != nil {
 		return 0 // refused when it was declared
 	}

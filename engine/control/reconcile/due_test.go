@@ -68,3 +68,28 @@ func TestARestoredStackWaitsForItsData(t *testing.T) {
 	apply(&api.Command{Kind: &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: "1", AbandonVolumes: true}}})
 	require.True(t, starts())
 }
+
+// A stack is deployed while the clock is a year ahead.
+func TestNothingWaitsForAWrongDate(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	w := simtest.New()
+	require.NoError(t, w.NodeUp(&api.Node{Id: "1", Name: "n1"}))
+	deploy := func(replicas int32) {
+		task := &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "v1"}
+		_, err := w.Apply(&api.StackSpec{Name: "s", Services: []*api.ServiceSpec{
+			{Name: "web", Mode: api.ModeReplicated, Replicas: replicas, Task: task},
+			{Name: "bill", Mode: api.ModeJob, Replicas: 1, Task: task, Job: &api.JobPolicy{
+				Schedule: "30 * * * *", Timeout: durationpb.New(time.Second),
+			}},
+		}}, "run")
+		require.NoError(t, err)
+		require.NoError(t, w.Advance(2*time.Hour))
+	}
+	w.JumpClock(year)
+	deploy(1)
+	require.EqualValues(t, 2, w.State.View().Service("s/bill").Run.Number)
+	w.JumpClock(-year)
+	deploy(2)
+	require.EqualValues(t, 4, w.State.View().Service("s/bill").Run.Number)
+	require.Equal(t, api.OutcomeSucceeded, w.State.View().Release("s", 2).Outcome)
+}

@@ -42,7 +42,11 @@ func (s *service) mayRetry(prev, next *api.Task) bool {
 	if s.svc.Spec.Mode != api.ModeJob && GaveUp(s.svc.Spec.Restart, s.tasks[prev.SlotId], next.Failures) {
 		return false
 	}
-	next.NotBefore = stamp(prev.Status.StateSince.AsTime().Add(Backoff(s.svc.Spec.Restart, next.Failures)))
+	ended := prev.Status.StateSince.AsTime()
+	if ended.After(s.now) { // by its node's clock
+		ended = s.now
+	}
+	next.NotBefore = stamp(ended.Add(Backoff(s.svc.Spec.Restart, next.Failures)))
 	return true
 }
 

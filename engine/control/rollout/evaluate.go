@@ -204,7 +204,7 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 			continue
 		}
 		if ready(t) {
-			if at := s.due(op, t.Status.ReadySince.AsTime()); s.now.Before(at) {
+			if at := s.due(op, state.ReadySince(t, s.now)); s.now.Before(at) {
 				waiting[id] = ""
 				soon(at)
 			}

@@ -30,7 +30,7 @@ func Job(v state.View, job *api.Service, now time.Time) *api.JobStatus {
 		return out
 	}
 	if job.Spec.Job.GetSchedule() != "" {
-		next, err := reconcile.NextRun(job)
+		next, err := reconcile.NextRun(job, now)
 		if err == nil && out.Active != nil && next.Before(now) {
 			next, err = reconcile.NextRunAfter(job, now)
 		}

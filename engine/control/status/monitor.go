@@ -28,8 +28,8 @@ func (s *summary) monitor(closed string, everywhere bool) {
 	}
 	var ready time.Time
 	for _, t := range s.view.TasksOf(s.svc.Id) {
-		if at := t.Status.GetReadySince(); state.Ready(t) && at.AsTime().After(ready) {
-			ready = at.AsTime()
+		if at := state.ReadySince(t, s.now); state.Ready(t) && at.After(ready) {
+			ready = at
 		}
 	}
 	if ready.IsZero() {

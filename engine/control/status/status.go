@@ -289,7 +289,7 @@ func (s *summary) job() {
 			s.State = "scheduled"
 			if s.view.IsRehearsal() {
 				s.Reason = phrase.Text(phrase.Rehearsal)
-			} else if next, err := reconcile.NextRun(s.svc); err == nil && !next.IsZero() {
+			} else if next, err := reconcile.NextRun(s.svc, s.now); err == nil && !next.IsZero() {
 				s.Reason = "runs next at " + next.UTC().Format(time.RFC3339)
 			}
 		}

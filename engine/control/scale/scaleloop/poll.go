@@ -77,7 +77,7 @@ func (p *poll) counters(v state.View, svc *api.Service) counters {
 	c := counters{at: p.at, answered: p.answered, loads: p.loads[svc.Id]}
 	for t := range v.EachTaskOf(svc.Id) {
 		if seconds, ok := p.cpu[t.Id]; ok && state.Ready(t) {
-			warmAt := t.Status.ReadySince.AsTime().Add(svc.Spec.Autoscale.WarmUp.AsDuration())
+			warmAt := state.ReadySince(t, p.at).Add(svc.Spec.Autoscale.WarmUp.AsDuration())
 			c.tasks = append(c.tasks, taskCPU{t.Id, seconds, warmAt})
 		}
 	}

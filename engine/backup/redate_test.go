@@ -1,0 +1,44 @@
+package backup_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/backup"
+)
+
+const year = 365 * 24 * time.Hour
+
+func TestClockJumpsAheadAndBack(t *testing.T) {
+	w := newWorld(t)
+	s, _ := hourly()
+	w.run(s)
+	w.pass(time.Hour)
+	before := backup.Usable(w.view(), data)
+	require.Len(t, before, 2)
+
+	w.JumpClock(year)
+	w.must(w.Advance(3*time.Hour + 30*time.Minute))
+	require.Len(t, backup.Usable(w.view(), data), 6, "backups go on, and none expires")
+	misdated := w.status().Last.Id
+
+	w.JumpClock(-year)
+	w.pass(0)
+	require.Equal(t, misdated, w.status().Last.Id)
+	require.False(t, w.status().Last.TakenAt.AsTime().After(w.Now))
+	require.Equal(t, before, backup.Usable(w.view(), data)[4:])
+	w.pass(time.Hour + time.Minute)
+	require.NotEqual(t, misdated, w.status().Last.Id, "the schedule goes on")
+}
+
+func TestAClockThatIsBehindRedatesNothing(t *testing.T) {
+	w := newWorld(t)
+	s, _ := hourly()
+	w.run(s)
+	before := backup.Usable(w.view(), data)
+	w.JumpClock(-year)
+	w.must(w.Advance(time.Hour))
+	require.Equal(t, before, backup.Usable(w.view(), data))
+}
