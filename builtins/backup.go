@@ -77,7 +77,8 @@ var backupFunc = &Func{
 				"finds the data at the path where the service mounts it. It runs at no other time."},
 		{Name: "verify_every", Kind: durationKind, Default: "None",
 			Doc: "Time between two verifications. None means 7d with a job, and otherwise only on " +
-				"`orch backup verify`. Without a job, a verification only restores the backup."},
+				"`orch backup verify`. Without a job, a verification only restores the backup. " +
+				"A volume's first dump is always loaded once."},
 	},
 	Elsewhere: map[string]string{
 		"schedule":  `use every, as in every = "1h"`,
