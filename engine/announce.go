@@ -81,6 +81,9 @@ func (e *Engine) announceOnce(
 	ctx context.Context, others apiconnect.NodeServiceClient, ahead *time.Duration,
 ) (*api.Membership, error) {
 	if e.store.Leads() {
+		if !e.isLoaded() { // an old state may have this host as a worker, which would delete its log
+			return nil, nil
+		}
 		return enroll.Membership(e.store.View(), e.id), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

@@ -15,7 +15,11 @@ import (
 func (e *Engine) scheduleBackups(ctx context.Context, r *loop.Run) error {
 	r.Watch()
 	var p backup.Planner
-	return r.Steps(ctx, p.Next, func(news loop.News) {
+	next := func(v state.View, now time.Time) ([]*api.Command, time.Time) {
+		_, p.Leap = e.clock.advance(now)
+		return p.Next(v, now)
+	}
+	return r.Steps(ctx, next, func(news loop.News) {
 		if news.Missed {
 			p = backup.Planner{}
 		}

@@ -77,6 +77,8 @@ type Engine struct {
 	announcements announcements
 	damages       damages
 	changing      sync.Mutex // held while the leader decides on a change of raft's servers and makes it
+	opened        time.Time
+	clock         clock
 	fitness       fitness.Record
 	failed        wake.Signal // wakes watchFitness
 }
@@ -173,6 +175,8 @@ func (e *Engine) open(keys datadir.Keys) (err error) {
 	e.scaling = e.autoscaler()
 	e.openImages()
 	e.handlers()
+	e.openClock()
+	e.opened = time.Now()
 	return nil
 }
 
@@ -181,6 +185,9 @@ func (e *Engine) ID() string { return e.id }
 
 // Address returns the address where others reach the engine, host:port.
 func (e *Engine) Address() string { return e.address }
+
+// Leads reports whether this engine leads and serves requests.
+func (e *Engine) Leads() bool { return e.serving.Load() }
 
 // Ready returns a channel that is closed once requests are answered: this engine leads or knows the
 // leader.
@@ -201,6 +208,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	work.Go(func() { e.lead(ctx) })
 	work.Go(func() { e.announce(ctx) })
 	work.Go(func() { e.watchFitness(ctx) })
+	work.Go(func() { e.watchClock(ctx) })
 	work.Go(func() { e.images.Run(ctx) })
 	select {
 	case <-ctx.Done():

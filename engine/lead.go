@@ -35,21 +35,22 @@ import (
 	"orch/engine/volume/operation"
 )
 
-// lead runs the leader's loops whenever this engine leads.
+// lead runs the leader's loops whenever this engine leads. They start over when its clock is corrected.
 func (e *Engine) lead(ctx context.Context) {
 	stop := func() {}
 	defer func() { stop() }()
-	for {
+	for leading := false; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case leading := <-e.store.Leading():
-			e.serving.Store(false)
-			stop()
-			stop = func() {}
-			if leading {
-				stop = e.leader(ctx)
-			}
+		case leading = <-e.store.Leading():
+		case <-e.clock.corrected.C():
+		}
+		e.serving.Store(false)
+		stop()
+		stop = func() {}
+		if leading {
+			stop = e.leader(ctx)
 		}
 	}
 }
@@ -97,11 +98,13 @@ func (e *Engine) loops() []loop.Loop {
 		loop.Steps("the secrets' loop", rotate.Planner{Key: e.key}.Next, &api.SecretRotation{}, &api.Release{}),
 		loop.Steps("the CI logins' loop", cilogin.Next, &api.Operator{}, &api.CiToken{}),
 		loop.Steps("the upgrade to grants", grants.Upgrade{Key: e.key}.Next, &api.Cluster{}),
-		loop.Steps("the expiry of stacks", release.Expire, &api.Stack{}),
+		loop.Steps("the expiry of stacks", e.clock.ifBelieved(release.Expire, nil), &api.Stack{}),
 		loop.Steps("the snapshots' loop", snapshot.Next, &api.Rollout{}, &api.Release{}, &api.Volume{},
 			&api.BackupRun{}, &api.Task{}, &api.Service{}, &api.Node{}, &api.Stack{}),
-		loop.Steps("the images' loop", keep.Next, &api.Image{}, &api.Release{}, &api.Version{}, &api.Stack{}),
-		loop.Steps("the volumes' loop", volume.Next, &api.Cluster{}, &api.Volume{}, &api.Node{}, &api.Stack{}),
+		loop.Steps("the images' loop", e.clock.ifBelieved(keep.Next, nil),
+			&api.Image{}, &api.Release{}, &api.Version{}, &api.Stack{}),
+		loop.Steps("the volumes' loop", e.clock.ifBelieved(volume.Next, volume.NextWithoutExpiry),
+			&api.Cluster{}, &api.Volume{}, &api.Node{}, &api.Stack{}),
 		loop.Steps("the moves' loop", operation.Next, &api.Volume{}, &api.Task{}, &api.Node{}, &api.Stack{},
 			&api.BackupRun{}),
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -100,7 +101,21 @@ func (e *Engine) whyNoLeader() string {
 	if e.isStalled() {
 		return "the new leader has not been able to commit anything yet: `orch cluster doctor`"
 	}
+	return "no leader: " + e.whyNoQuorum()
+}
+
+func (e *Engine) whyNoQuorum() string {
 	return quorum.Reach(e.servers(), e.announcements.forQuorum(), time.Now())
+}
+
+// condition adds to a response what only this engine knows: why it can't commit, and whether it believes its clock.
+func (e *Engine) condition(info *api.InfoResponse) {
+	if info.ClockDoubt = e.clock.doubt(); info.Leader == "" {
+		info.Reason = e.whyNoQuorum()
+	}
+	if d := e.store.Stalled(); d > 0 {
+		info.CommitStall = durationpb.New(d)
+	}
 }
 
 // membersEvery is the interval at which the leader compares raft's servers with the wanted engines. Once the

@@ -63,12 +63,12 @@ func (e *Engine) handlers() {
 		Evaluator: e.cfg.Evaluator, Strategy: e.cfg.Strategy,
 		LogSource: e.dispatcher, Nodes: gate, Key: e.key, History: e.history, Version: e.cfg.Version,
 		Enroll: enroll, Engines: e, NodeID: e.id, Tunnels: tunnels, Metrics: exporter.Text,
-		Notify: notify, CommitStall: e.store.Stalled, Images: e.images, Logger: e.cfg.Logger,
+		Notify: notify, Condition: e.condition, Images: e.images, Logger: e.cfg.Logger,
 		Followed: e.dispatcher.Followed, Scaling: e.scaling.Describe,
 	}, compression, onlyLarge, audited, limited,
 		connect.WithInterceptors(clusterapi.Worded{}, clusterapi.NameEngines(e.store.View))))
 	anywhere := &leaderproxy.Forwarder{
-		Local: mux, View: e.store.View, Leads: e.serving.Load, Leader: e.otherLeader, Why: e.whyNoLeader,
+		Local: e.checked(mux), Leads: e.serving.Load, Leader: e.otherLeader, Why: e.whyNoLeader,
 		Stalled: e.isStalled, Transport: e.peers, Logger: e.cfg.Logger,
 	}
 	path, agents := apiconnect.NewAgentServiceHandler(e.dispatcher, onlyLarge) // for agents that can't unpack
@@ -104,7 +104,7 @@ func (e *Engine) handlers() {
 		ca.ProtoRaft: func(_ *http.Server, c *tls.Conn, _ http.Handler) {
 			state := c.ConnectionState()
 			id := e.cfg.Wallet.Identify(&state)
-			if err := access.Raft(e.store.View(), id); err != nil {
+			if err := e.authorizeRaft(id); err != nil {
 				e.cfg.Logger.Warn("refused a raft connection",
 					"node", id.ID, "address", c.RemoteAddr(), "reason", err)
 				return
@@ -128,7 +128,7 @@ var errorWriter = connect.NewErrorWriter()
 // checked wraps next with access control.
 func (e *Engine) checked(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := access.Check(e.store.View(), ca.From(r.Context()), r.URL.Path); err != nil {
+		if err := e.authorize(r); err != nil {
 			_ = errorWriter.Write(w, r, err)
 			return
 		}

@@ -13,7 +13,6 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -86,8 +85,8 @@ type Server struct {
 	Metrics   func(context.Context) ([]byte, error)                 // returns this engine's metrics as text
 	Notify    func(context.Context, *api.Webhook, *api.Event) error // sends a webhook an event; nil: it can't
 	Logger    *slog.Logger
-	// CommitStall, if set, returns how long changes have been waiting without any commit.
-	CommitStall func() time.Duration
+	// Condition, if set, adds the condition of this engine to the response of Info.
+	Condition func(*api.InfoResponse)
 	// Followed, if set, returns how far the nodes have applied the endpoint table.
 	Followed func() state.Followed
 	// Scaling returns how the count of a service with autoscale is decided, if asked with the history of its load.
@@ -157,17 +156,15 @@ func (s *Server) Info(
 	if c != nil {
 		c.Trust, c.UnlockKey, c.Removed, c.Login = nil, nil, nil, nil
 	}
-	var stall *durationpb.Duration
-	if s.CommitStall != nil {
-		if d := s.CommitStall(); d > 0 {
-			stall = durationpb.New(d)
-		}
-	}
-	return connect.NewResponse(&api.InfoResponse{
+	info := &api.InfoResponse{
 		Cluster: c, Leader: leader, Version: s.Version, AppliedIndex: v.Index(), Pid: int32(os.Getpid()),
 		Engines: s.Engines.Engines(), Trust: enroll.Progress(v), Autolock: len(v.Cluster().GetUnlockKey()) > 0,
-		NodeId: s.NodeID, Role: roleOf(v, ca.From(ctx)), CommitStall: stall,
-	}), nil
+		NodeId: s.NodeID, Role: roleOf(v, ca.From(ctx)),
+	}
+	if s.Condition != nil {
+		s.Condition(info)
+	}
+	return connect.NewResponse(info), nil
 }
 
 // roleOf returns the role of an operator.

@@ -47,4 +47,18 @@ func checkSet(entry []byte) error {
 // Replayed reports whether View contains all commands that were in this engine's log when it was
 // opened, or in the damaged log that this one replaces. Until then, a View is outdated, and nothing on this host may be
 // changed to match it.
-func (s *Store) Replayed() bool { return s.state.View().Index() >= s.logged }
+func (s *Store) Replayed() bool {
+	if s.replayed.Load() {
+		return true
+	}
+	applied, logged := s.state.View().Index(), s.logged
+	if applied < logged && s.Committed() > 0 { // a leader drops the entries that were never committed
+		if last, err := lastCommand(s.files.logs); err == nil {
+			logged = last
+		}
+	}
+	if applied >= max(logged, s.replaced) {
+		s.replayed.Store(true)
+	}
+	return s.replayed.Load()
+}

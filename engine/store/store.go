@@ -61,6 +61,7 @@ type Store struct {
 	leading  chan bool
 	led      wake.Signal // the result of Leader may have changed
 	logged   uint64      // index of the last command that was in the log when it was opened
+	replaced uint64      // the same for the damaged log that this one replaces
 	trans    *transport
 	files    files
 	disk     *retryLog
@@ -70,6 +71,7 @@ type Store struct {
 	caughtUp atomic.Uint64 // term in which all entries of earlier terms are applied here
 
 	rejoining atomic.Bool
+	replayed  atomic.Bool
 	repaired  atomic.Pointer[repairNote]
 
 	mu      sync.Mutex
@@ -115,8 +117,8 @@ func Open(c Config) (*Store, error) {
 		return nil, fmt.Errorf("cannot read the raft log in %s: %w", c.Dir, err)
 	}
 	s := &Store{
-		logged: max(logged, removal.StateIndex),
-		state:  state.New(), log: c.Logger, id: raft.ServerID(c.NodeID), timing: c.Timing,
+		logged: logged, replaced: removal.StateIndex,
+		state: state.New(), log: c.Logger, id: raft.ServerID(c.NodeID), timing: c.Timing,
 		leading: make(chan bool, 16), files: f, disk: newRetryLog(f, c.Logger),
 		resign:   &resignation{raftLeads: make(chan bool, 16), end: make(chan struct{})},
 		proposed: c.Proposed,

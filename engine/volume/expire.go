@@ -12,7 +12,7 @@ import (
 const reportTimeout = time.Hour
 
 // expire returns the changes of the trash that are due, and when the next one is.
-func expire(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
+func expire(v state.View, now time.Time, mayExpire bool) (commands []*api.Command, wake time.Time) {
 	e := newEdit(v, now)
 	for _, row := range v.TrashedVolumes() {
 		n := v.Node(row.NodeId)
@@ -26,7 +26,7 @@ func expire(v state.View, now time.Time) (commands []*api.Command, wake time.Tim
 			row = e.row(row)
 			row.Trash = nil
 			e.place(row, n)
-		case until.IsZero():
+		case until.IsZero(), !mayExpire:
 		case now.Before(until):
 			if wake.IsZero() || until.Before(wake) {
 				wake = until

@@ -10,13 +10,22 @@ import (
 
 // Next returns the changes of rows that are due, and when the next ones are. It is a loop of the leader.
 func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
+	return next(v, now, true)
+}
+
+// NextWithoutExpiry is Next for a clock that may be wrong: nothing leaves the trash because its time is up.
+func NextWithoutExpiry(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
+	return next(v, now, false)
+}
+
+func next(v state.View, now time.Time, mayExpire bool) (commands []*api.Command, wake time.Time) {
 	if !v.Cluster().GetVolumesRecorded() {
 		return Migrate(v), time.Time{}
 	}
 	if commands := recognize(v, now); len(commands) > 0 {
 		return commands, time.Time{}
 	}
-	return expire(v, now)
+	return expire(v, now, mayExpire)
 }
 
 // Migrate returns commands that give the volumes of an older release their rows, once all engines know rows. It has to

@@ -21,6 +21,7 @@ import (
 // plain processes.
 type fleet struct {
 	*testing.T
+	program string // for the commands and daemons that start from now on
 	dir     string
 	address map[string]string // by node name
 	word    string            // in the command line of every task
@@ -32,6 +33,7 @@ func newFleet(t *testing.T) *fleet {
 	}
 	t.Parallel()
 	f := &fleet{T: t, dir: t.TempDir(), address: map[string]string{}, word: fmt.Sprint(960000000 + rand.IntN(1000000))}
+	f.program = e2e.Orch()
 	t.Cleanup(func() {
 		for name := range f.address {
 			f.kill(name)
@@ -85,7 +87,7 @@ func (f *fleet) host(name string) string {
 func (f *fleet) command(name string, args ...string) *e2e.Cmd {
 	ctx, cancel := context.WithTimeout(f.Context(), e2e.Awaited)
 	f.Cleanup(cancel)
-	cmd := e2e.LoggedAt(f.T, name, exec.CommandContext(ctx, e2e.Orch(), args...))
+	cmd := e2e.LoggedAt(f.T, name, exec.CommandContext(ctx, f.program, args...))
 	cmd.Env = append(os.Environ(), "ORCH_HOME="+f.home(name), "ORCH_CONFIG="+filepath.Join(f.dir, "config"),
 		"ORCH_CONTEXT=local")
 	cmd.Dir = f.dir
@@ -154,7 +156,7 @@ func (f *fleet) start(name string) {
 		f.Fatal(err)
 	}
 	defer log.Close()
-	cmd := exec.Command(e2e.Orch(), "agent") // it outlives the test's context
+	cmd := exec.Command(f.program, "agent") // it outlives the test's context
 	cmd.Env = append(os.Environ(), "ORCH_HOME="+f.home(name))
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

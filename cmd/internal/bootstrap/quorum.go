@@ -1,7 +1,6 @@
 package bootstrap
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,7 +101,7 @@ func (r *run) awaitLeader(ctx context.Context, timeout time.Duration) error {
 func checkLeader(ctx context.Context, c Cluster) error {
 	info, err := c.Info(ctx)
 	if err == nil && info.Leader == "" {
-		return errors.New(cmp.Or(info.Reason, "no leader"))
+		return errors.New("no leader" + colon(info.Reason))
 	}
 	return err
 }

@@ -57,7 +57,7 @@ func ConnectLocal(ctx context.Context) (Cluster, *api.HostStatus, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s, err := WaitForDaemon(ctx, dir, func(s *api.HostStatus) bool { return s.State != api.HostStarting })
+	s, err := WaitForDaemon(ctx, dir, IsSettled)
 	if errors.Is(err, ErrNoCluster) {
 		if f, readErr := datadir.Read(dir); readErr == nil && CheckStandalone(f) != nil {
 			err = CheckStandalone(f)

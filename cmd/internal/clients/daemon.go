@@ -84,6 +84,9 @@ func CheckStandalone(f *datadir.Folder) error {
 // StartTimeout is how long a daemon may take until it answers.
 const StartTimeout = 30 * time.Second
 
+// IsSettled reports whether a daemon has started as far as it can without other hosts.
+func IsSettled(s *api.HostStatus) bool { return s.State != api.HostStarting || s.NoQuorum }
+
 // WaitForDaemon waits until the daemon that uses a data folder has a status that ready accepts. It returns ErrNoCluster
 // if no daemon uses the folder.
 func WaitForDaemon(ctx context.Context, dir string, ready func(*api.HostStatus) bool) (*api.HostStatus, error) {

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -40,6 +41,9 @@ func (h host) Status(
 	}
 	if d.engine != nil {
 		s.Address = d.engine.Address()
+		if why := d.engine.NoQuorum(); why != "" && s.State == api.HostStarting {
+			s.NoQuorum, s.Reason = true, cmp.Or(s.Reason, why)
+		}
 	}
 	if d.wallet != nil {
 		if leaf := d.wallet.Leaf(); leaf != nil {
@@ -121,14 +125,14 @@ func (d *Daemon) requestLeave(ctx context.Context, abandonVolumes bool) error {
 }
 
 // nodeService returns a client of the cluster's engines that authenticates as
-// this node. It uses other hosts' engines if there are any, since this host's own
+// this node. Unless this host's engine leads, it uses the others, since its own
 // may be the one that fails.
 func (d *Daemon) nodeService() (apiconnect.NodeServiceClient, func()) {
 	others := func() []string {
 		all := d.engines()
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if d.engine != nil && len(all) > 1 {
+		if d.engine != nil && !d.engine.Leads() && len(all) > 1 {
 			return all[1:]
 		}
 		return all

@@ -133,6 +133,9 @@ func (d *Daemon) serveEngine(ctx context.Context, cfg engine.Config) error {
 	go func() { ended <- e.Run(ctx) }()
 	select {
 	case <-e.Ready():
+		if ca.IsDue(d.wallet.Leaf(), 1, time.Now()) { // there was no leader to renew it
+			d.renew.Set()
+		}
 		d.setReady()
 		err = <-ended
 	case err = <-ended:

@@ -16,12 +16,13 @@ func examineAddress(n *api.Node, add func(Finding)) {
 }
 
 // examineOwnAddress adds the same problem for an engine on this host. Without a leader, its facts are outdated.
+// engine is the id of the one that has answered, or "" if that isn't known.
 func examineOwnAddress(engine string, add func(Finding)) {
 	dir, err := clients.DataDir()
 	if err != nil {
 		return
 	}
-	if f, err := datadir.Read(dir); err == nil && f.ID == engine {
+	if f, err := datadir.Read(dir); err == nil && (f.ID == engine || engine == "") {
 		if problem := local.LostAddress(f); problem != "" {
 			name := f.Membership().GetName()
 			add(subject(KindNode, name).finding(problem, render.AdvertiseHint).called("engine " + name))

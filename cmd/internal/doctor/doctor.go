@@ -4,8 +4,11 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
+
+	"connectrpc.com/connect"
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -24,6 +27,8 @@ type Report struct {
 	// Inherited has the allowances with grants that an upgrade has made. They don't count as problems: nothing is
 	// allowed that wasn't before, so a cluster that was healthy stays so.
 	Inherited []*api.Allowance
+	// ClockDoubt is why the engine that has answered doubts its clock. It is no problem, as it follows any long pause.
+	ClockDoubt string
 	// Engines, Nodes and Stacks count what was examined.
 	Engines, Nodes, Stacks int
 	// Sampled is how many nodes check their networks if the cluster is too large for all to do so, or else 0.
@@ -33,13 +38,17 @@ type Report struct {
 // Examine returns the problems in the part of a cluster that the client's operator may see.
 func Examine(ctx context.Context, client clients.Cluster, options Options) (*Report, error) {
 	p := &clusterStatus{now: time.Now()}
-	if err := p.fetch(ctx, client, options); err != nil {
+	var refusal *connect.Error
+	switch err := p.fetch(ctx, client, options); {
+	case errors.As(err, &refusal) && refusal.Meta().Get(api.ReasonHeader) == api.ReasonNoQuorum:
+		p = &clusterStatus{now: p.now, info: &api.InfoResponse{Reason: refusal.Message()}}
+	case err != nil:
 		return nil, err
 	}
 	report := &Report{
 		Findings:  p.examine(),
 		Inherited: slices.DeleteFunc(p.allowances, func(a *api.Allowance) bool { return len(a.Inherited) == 0 }),
-		Engines:   len(p.info.Engines), Nodes: len(p.nodes), Stacks: len(p.stacks),
+		Engines:   len(p.info.Engines), Nodes: len(p.nodes), Stacks: len(p.stacks), ClockDoubt: p.info.ClockDoubt,
 	}
 	if !options.SkipNetworks {
 		report.Sampled = len(sample(p.nodes))

@@ -17,7 +17,7 @@ func (p *clusterStatus) examine() (all []Finding) {
 	if p.info.Leader == "" {
 		examineOwnAddress(p.info.NodeId, add)
 		add(cluster.finding("it has no leader: "+cmp.Or(p.info.Reason, "the reason isn't known"),
-			"start the engines that are down; `orch cluster recover --help` if they are lost"))
+			"start the engines that are down; only if they are lost for good, see `orch cluster recover --help`"))
 	}
 	p.examineCommits(add)
 	for _, e := range p.info.Engines {

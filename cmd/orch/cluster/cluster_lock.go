@@ -76,8 +76,7 @@ terminal or from standard input.`,
 			if err != nil {
 				return err
 			}
-			started := func(s *api.HostStatus) bool { return s.State != api.HostStarting }
-			s, err := clients.WaitForDaemon(cmd.Context(), dir, started)
+			s, err := clients.WaitForDaemon(cmd.Context(), dir, clients.IsSettled)
 			if err != nil {
 				return err
 			}
@@ -92,13 +91,16 @@ terminal or from standard input.`,
 			if _, err := host.Unlock(cmd.Context(), connect.NewRequest(&api.UnlockRequest{Key: key})); err != nil {
 				return err
 			}
-			running := func(s *api.HostStatus) bool { return s.State == api.HostRunning || s.State == api.HostDamaged }
-			s, err = clients.WaitForDaemon(cmd.Context(), dir, running)
+			s, err = clients.WaitForDaemon(cmd.Context(), dir, clients.IsSettled)
 			if err != nil {
 				return err
 			}
 			if s.State == api.HostDamaged {
 				return fmt.Errorf("node %s is unlocked, but %s", s.Name, s.Reason)
+			}
+			if s.NoQuorum {
+				return cli.Report(cmd, nil, "Node %s is unlocked. It waits for a quorum, so start or unlock the "+
+					"other engines, too.", s.Name)
 			}
 			return cli.Report(cmd, nil, "Node %s is unlocked.", s.Name)
 		},

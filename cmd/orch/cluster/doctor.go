@@ -36,6 +36,10 @@ how clients reach hostnames.`,
 				fmt.Fprintf(cmd.ErrOrStderr(), "Networks were checked from %d of %d nodes; "+
 					"`orch network check` checks from all.\n", report.Sampled, report.Nodes)
 			}
+			if report.ClockDoubt != "" {
+				fmt.Fprintf(cmd.OutOrStdout(), "Note on the leader: %s.\n    If `date` on its host is right, "+
+					"there is nothing to do.\n", term.Line(report.ClockDoubt))
+			}
 			printInherited(cmd.OutOrStdout(), report.Inherited)
 			for _, f := range report.Findings {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n    %s\n", f.About, term.Line(f.Problem), term.Line(f.Advice))

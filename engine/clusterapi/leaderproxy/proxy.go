@@ -17,16 +17,13 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
-	"orch/engine/security/access"
 	"orch/engine/security/ca"
-	"orch/engine/state"
 	"orch/internal/wake"
 )
 
 // Forwarder is an http.Handler that serves requests on the leader. It may be used concurrently.
 type Forwarder struct {
-	Local http.Handler // this engine's services
-	View  func() state.View
+	Local http.Handler // this engine's services, behind access control
 	// Leads reports whether this engine leads and is ready.
 	Leads func() bool
 	// Stalled, if set, reports whether this engine was elected but can't commit, so that it may never get ready.
@@ -60,12 +57,12 @@ func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case f.Leads():
-		f.serveLocal(w, r)
+		f.Local.ServeHTTP(w, r)
 		return
 	case f.Stalled != nil && f.Stalled():
 		if api.PolicyOf(r.URL.Path).GetStale() {
 			w.Header().Set(api.StaleHeader, f.Why())
-			f.serveLocal(w, r)
+			f.Local.ServeHTTP(w, r)
 		} else {
 			f.fail(w, r, f.Why())
 		}
@@ -98,7 +95,7 @@ func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		leads, address := f.wait(ctx)
 		switch {
 		case leads:
-			f.serveLocal(w, again())
+			f.Local.ServeHTTP(w, again())
 			return
 		case address != "":
 			err := f.pass(w, again(), address)
@@ -115,7 +112,7 @@ func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		case stale:
 			w.Header().Set(api.StaleHeader, f.Why())
-			f.serveLocal(w, again())
+			f.Local.ServeHTTP(w, again())
 			return
 		default:
 			f.fail(w, r, f.Why())
@@ -149,14 +146,6 @@ func (f *Forwarder) wait(ctx context.Context) (leads bool, address string) {
 			return false, ""
 		}
 	}
-}
-
-func (f *Forwarder) serveLocal(w http.ResponseWriter, r *http.Request) {
-	if err := access.Check(f.View(), ca.From(r.Context()), r.URL.Path); err != nil {
-		_ = errorWriter.Write(w, r, err)
-		return
-	}
-	f.Local.ServeHTTP(w, r)
 }
 
 // pass forwards a request to another engine. An error means that no response was started.

@@ -15,7 +15,6 @@ import (
 	"orch/engine/api/apiconnect"
 	"orch/engine/clusterapi/leaderproxy"
 	"orch/engine/security/ca"
-	"orch/engine/state"
 )
 
 // unreachable counts the dials to an engine that refuses them.
@@ -52,7 +51,7 @@ func TestLeaderThatCannotCommit(t *testing.T) {
 	const why = "nothing is committed"
 	f := &leaderproxy.Forwarder{
 		Leads: func() bool { return false }, Stalled: func() bool { return true }, Why: func() string { return why },
-		View: state.New().View, Local: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		Local: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprint(w, "served")
 		}),
 	}

@@ -14,7 +14,6 @@ import (
 	"orch/engine/api/apiconnect"
 	"orch/engine/clusterapi/leaderproxy"
 	"orch/engine/security/ca"
-	"orch/engine/state"
 )
 
 func TestLargeRequests(t *testing.T) {
@@ -26,7 +25,7 @@ func TestLargeRequests(t *testing.T) {
 		r.Header.Set("Content-Type", "application/proto")
 		prepare(r)
 		w := httptest.NewRecorder()
-		f := &leaderproxy.Forwarder{Local: local, View: state.New().View, Leads: func() bool { return leads }}
+		f := &leaderproxy.Forwarder{Local: local, Leads: func() bool { return leads }}
 		f.ServeHTTP(w, r)
 		require.Contains(t, w.Body.String(), `"code":"resource_exhausted"`)
 		return w.Body.String()

@@ -139,10 +139,10 @@ func Reach(servers []Server, announced map[string]Announcement, now time.Time) s
 		}
 	}
 	if voters == 0 {
-		return "no leader: this engine isn't one of the cluster's voters yet"
+		return "this engine isn't one of the cluster's voters yet"
 	}
-	return fmt.Sprintf("no leader: the cluster has %s and can change nothing until %d of them reach each other; "+
-		"tasks run on", engines(voters), voters/2+1)
+	return fmt.Sprintf("the cluster has %s but no quorum, and can change nothing until %d of them reach "+
+		"each other; tasks run on", engines(voters), voters/2+1)
 }
 
 func engines(n int) string {

@@ -22,7 +22,7 @@ var Important = []string{
 	"certificate.expiring", "quorum.at_risk", "webhook.failed", "volume.missing", "volume.found", "volume.unowned",
 	"volume.stranded", "volume.split", "volume.outdated", "volume.mismatched", "volume.adopted", "volume.abandoned",
 	"volume.move_waiting", "volume.move_failed", "volume.import_failed", "engine.damaged", "engine.rejoined",
-	"engine.repaired", "node.runtime_down", "node.runtime_up",
+	"engine.repaired", "engine.clock_jumped", "node.runtime_down", "node.runtime_up",
 	"backup.late", "backup.late_ended", "backup.failed", "backup.refuted", "backup.lost", "backup.other_writer",
 	"backup.damaged",
 }
