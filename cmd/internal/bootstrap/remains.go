@@ -29,10 +29,13 @@ func (o *Options) ownershipFile() string { return o.DataDir + ".kept" }
 
 // remnant is something that orch has put into Docker.
 type remnant struct {
-	kind  string // container | network | volume | image
+	kind  string // container | network | volume | image, or pluginVolume
 	name  string
 	isOwn bool
 }
+
+// pluginVolume is the kind of a volume that is never deleted: its driver may delete the data for all hosts.
+const pluginVolume = "plugin volume"
 
 // removal returns the command that deletes remnants of a kind.
 func removal(kind string, names ...string) string {
@@ -50,7 +53,7 @@ func removal(kind string, names ...string) string {
 func (o ownership) parse(listing string) (all []remnant) {
 	for line := range strings.Lines(listing) {
 		words := strings.Fields(line)
-		if len(words) != 3 {
+		if len(words) < 3 {
 			continue
 		}
 		isIt := func(i fetchedImage) bool {
@@ -59,6 +62,9 @@ func (o ownership) parse(listing string) (all []remnant) {
 		r := remnant{words[0], words[1], slices.Contains(o.Clusters, words[2])}
 		if r.kind == "image" {
 			r.isOwn = slices.ContainsFunc(o.Images, isIt)
+		}
+		if r.kind == "volume" && words[len(words)-1] != "local" {
+			r.kind, r.isOwn = pluginVolume, false
 		}
 		if !slices.Contains(all, r) {
 			all = append(all, r)
@@ -139,6 +145,12 @@ func (h *hostRun) deleteRemains(ctx context.Context, o ownership) error {
 
 // reportRemains warns of what stays in Docker, and says how to delete it.
 func (h *hostRun) reportRemains(all []remnant) {
+	for _, r := range all {
+		if r.kind == pluginVolume {
+			h.warn(OpRemove, "volume %s stays, because a plugin stores it and other hosts may share it; "+
+				"if none does, run there: %s", r.name, removal("volume", r.name))
+		}
+	}
 	for _, kind := range []string{"container", "network", "volume", "image"} {
 		names := map[bool][]string{}
 		for _, r := range all {

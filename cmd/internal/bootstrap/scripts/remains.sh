@@ -1,11 +1,13 @@
 # shellcheck shell=sh
 # Lists what orch has put into Docker, in an order in which it can be removed:
-# "KIND NAME CLUSTER", or "image NAME ID". Arguments: names of pulled images.
+# "KIND NAME CLUSTER", "volume NAME CLUSTER DRIVER" or "image NAME ID".
+# Arguments: names of pulled images.
 set -e
 list() {
-	kind=$1 name=$2
+	kind=$1 fields="{{$2}} {{.Label \"orch.cluster\"}}"
+	[ "$kind" != volume ] || fields="$fields {{.Driver}}"
 	shift 2
-	timeout 60 docker "$kind" ls "$@" --filter label=orch.cluster --format "$kind {{$name}} {{.Label \"orch.cluster\"}}"
+	timeout 60 docker "$kind" ls "$@" --filter label=orch.cluster --format "$kind $fields"
 }
 list container .Names --all
 list network .Name
