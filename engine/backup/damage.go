@@ -33,6 +33,9 @@ func (t *track) repositoryCheck(run *api.BackupRun) *api.RepositoryCheck {
 		}
 	}
 	switch {
+	case run.By == "" && run.Failures%4 == 3 &&
+		!strings.Contains(t.runOf(t.ended, api.RunBackup).GetWork().GetError(), damagedWords):
+		return nil // the check itself may be what fails, as for lack of memory
 	case run.Backup == nil:
 	case run.By == "" && run.Failures%2 == 1: // a read that can't finish must not prevent all backups
 	case run.By == "" && run.Failures == 0 && !wasUnreadable && isSamePeriod(last, now, time.Hour):

@@ -85,3 +85,15 @@ func TestFromARefutationToARepairedRepository(t *testing.T) {
 	require.Equal(t, []string{old.ShortID()}, c.Broken)
 	require.Len(t, c.Whole, len(backup.Usable(w.view(), data))-2)
 }
+
+func TestACheckThatCannotRunDoesNotPreventAllBackups(t *testing.T) {
+	for failure, isChecked := range map[string]bool{"signal: killed": false, restic.ErrDamaged.Error(): true} {
+		w := newWorld(t)
+		s, _ := hourly()
+		w.run(s)
+		for range 3 {
+			require.NotNil(t, w.report(api.RunBackup, &api.BackupWork{Error: failure}).RepositoryCheck)
+		}
+		require.Equal(t, isChecked, w.report(api.RunBackup, &api.BackupWork{}).RepositoryCheck != nil, failure)
+	}
+}

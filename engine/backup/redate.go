@@ -18,32 +18,35 @@ func (p *pass) redate(s *subject) bool {
 	if p.leap < 0 { // the rows may be right
 		return false
 	}
-	isWrong := func(t *timestamppb.Timestamp) bool { return state.IsMisdated(t.AsTime(), p.now) }
+	isFuture := func(t *timestamppb.Timestamp) bool { return t.AsTime().After(p.now) }
 	c := &api.ChangeBackups{}
 	var times, deadlines []*timestamppb.Timestamp
 	for _, b := range s.backups {
-		if isWrong(b.TakenAt) || isWrong(b.ExpiredAt) || isWrong(b.Check.GetAt()) {
+		if isFuture(b.TakenAt) || isFuture(b.ExpiredAt) || isFuture(b.Check.GetAt()) {
 			b = proto.CloneOf(b)
 			c.Put, times = append(c.Put, b), append(times, b.TakenAt, b.ExpiredAt, b.Check.GetAt())
 		}
 	}
 	for _, run := range slices.Concat(s.open, s.ended) {
-		if isWrong(run.CreatedAt) || isWrong(run.EndedAt) {
+		if isFuture(run.CreatedAt) || isFuture(run.EndedAt) {
 			run = proto.CloneOf(run)
 			c.PutRuns, times = append(c.PutRuns, run), append(times, run.CreatedAt, run.EndedAt)
 			deadlines = append(deadlines, run.Deadline)
 		}
 	}
-	if times == nil {
+	times = filter(times, isFuture)
+	slices.SortFunc(times, func(a, b *timestamppb.Timestamp) int { return a.AsTime().Compare(b.AsTime()) })
+	if len(times) == 0 || !state.IsMisdated(times[len(times)-1].AsTime(), p.now) {
 		return false
 	}
-	var latest time.Time
+	ahead := times[len(times)-1].AsTime().Sub(p.now)
+	at := first(s.backups, func(b *api.Backup) bool { return !isFuture(b.TakenAt) }).GetTakenAt().AsTime()
 	for _, t := range times {
-		latest = later(latest, t.AsTime())
+		at = later(at.Add(time.Nanosecond), t.AsTime().Add(-ahead))
+		t.Seconds, t.Nanos = at.Unix(), int32(at.Nanosecond())
 	}
-	for _, t := range filter(append(times, deadlines...), isWrong) {
-		moved := p.now.Add(t.AsTime().Sub(latest))
-		t.Seconds, t.Nanos = moved.Unix(), int32(moved.Nanosecond())
+	for _, t := range filter(deadlines, isFuture) {
+		t.Seconds -= int64(ahead.Seconds())
 	}
 	p.propose(c)
 	return true

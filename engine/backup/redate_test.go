@@ -27,7 +27,7 @@ func TestClockJumpsAheadAndBack(t *testing.T) {
 	w.JumpClock(-year)
 	w.pass(0)
 	require.Equal(t, misdated, w.status().Last.Id)
-	require.False(t, w.status().Last.TakenAt.AsTime().After(w.Now))
+	require.WithinDuration(t, w.Now, w.status().Last.TakenAt.AsTime(), time.Minute)
 	require.Equal(t, before, backup.Usable(w.view(), data)[4:])
 	w.pass(time.Hour + time.Minute)
 	require.NotEqual(t, misdated, w.status().Last.Id, "the schedule goes on")
@@ -41,4 +41,19 @@ func TestAClockThatIsBehindRedatesNothing(t *testing.T) {
 	w.JumpClock(-year)
 	w.must(w.Advance(time.Hour))
 	require.Equal(t, before, backup.Usable(w.view(), data))
+}
+
+// Some backups are less than a day ahead when the clock is corrected, and others more.
+func TestRedatedBackupsKeepTheirOrder(t *testing.T) {
+	w := newWorld(t)
+	s, _ := hourly()
+	w.run(s)
+	w.JumpClock(26 * time.Hour)
+	w.must(w.Advance(5*time.Hour + 30*time.Minute))
+	before := backup.Usable(w.view(), data)
+	w.JumpClock(-26 * time.Hour)
+	w.pass(0)
+	for i, b := range backup.Usable(w.view(), data) {
+		require.Equal(t, before[i].Id, b.Id)
+	}
 }

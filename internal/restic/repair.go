@@ -56,7 +56,7 @@ func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 	if f.failure != nil { // also for known gaps, as their packs may have been put back
 		_, err := r.write(ctx, call{args: []string{"rebuild-index"}})
 		if err != nil && (d.Found != "" || !errors.Is(err, ErrLocked)) {
-			return d, fmt.Errorf("cannot rebuild the index of the damaged repository: %w", err)
+			return d, fmt.Errorf("%w, and its index can't be rebuilt: %w", ErrDamaged, err)
 		}
 	}
 	if f.unreadable != "" { // only reading the packs tells which one it is
@@ -71,7 +71,7 @@ func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 	if len(f.salvageable) > 0 { // restic leaves copies of the packs in its folder
 		repair := call{args: append([]string{"repair", "packs"}, f.salvageable...), dir: work}
 		if _, err := r.write(ctx, repair); err != nil {
-			return d, fmt.Errorf("cannot repair the damaged files of the repository: %w", err)
+			return d, fmt.Errorf("%w, and its files can't be repaired: %w", ErrDamaged, err)
 		}
 	}
 	d.Found = cmp.Or(d.Found, f.unreadable)
