@@ -16,7 +16,7 @@ func (e *Engine) scheduleBackups(ctx context.Context, r *loop.Run) error {
 	r.Watch()
 	var p backup.Planner
 	next := func(v state.View, now time.Time) ([]*api.Command, time.Time) {
-		_, p.Leap = e.clock.advance(now)
+		p.Leap = e.clock.advance(now).Leap
 		return p.Next(v, now)
 	}
 	return r.Steps(ctx, next, func(news loop.News) {

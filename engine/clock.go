@@ -32,21 +32,22 @@ type clock struct {
 	at       time.Time // when timeline was advanced, with a monotonic reading
 }
 
-// advance returns the timeline at a result of time.Now, and the leap that is in doubt, or 0.
-func (c *clock) advance(now time.Time) (_ fitness.Timeline, leap time.Duration) {
+// advance returns the timeline at a result of time.Now.
+func (c *clock) advance(now time.Time) fitness.Timeline {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.timeline, leap = c.timeline.Advance(now.Sub(c.at), now, state.ClockTolerance)
+	c.timeline = c.timeline.Advance(now.Sub(c.at), now, state.ClockTolerance)
 	c.at = now
-	return c.timeline, leap
+	return c.timeline
 }
 
 // ifBelieved returns a decision that is next while the clock is believed, and otherwise instead, which may be nil.
 func (c *clock) ifBelieved(next, instead loop.Next) loop.Next {
 	return func(v state.View, now time.Time) ([]*api.Command, time.Time) {
-		if _, leap := c.advance(now); leap == 0 {
+		switch {
+		case c.advance(now).Leap == 0:
 			return next(v, now)
-		} else if instead != nil {
+		case instead != nil:
 			return instead(v, now)
 		}
 		return nil, time.Time{}
@@ -55,14 +56,14 @@ func (c *clock) ifBelieved(next, instead loop.Next) loop.Next {
 
 // doubt returns why the clock isn't believed, or "" if it is.
 func (c *clock) doubt() string {
-	t, leap := c.advance(time.Now())
-	days, left := math.Round(leap.Abs().Hours()/24), math.Ceil((fitness.DoubtFor - t.Doubted).Hours())
+	t := c.advance(time.Now())
+	days, left := math.Round(t.Leap.Abs().Hours()/24), math.Ceil((fitness.DoubtFor - t.Doubted).Hours())
 	held := fmt.Sprintf("the trash, backups, images and previews don't expire for another %.0fh", left)
 	switch {
-	case leap > 0:
+	case t.Leap > 0:
 		return fmt.Sprintf("it was off for %.0fd, or its clock has jumped ahead; in case the clock is wrong, %s",
 			days, held)
-	case leap < 0:
+	case t.Leap < 0:
 		return fmt.Sprintf("its clock was set back by %.0fd; in case it is wrong, scheduled backups wait, and %s",
 			days, held)
 	}
@@ -94,12 +95,12 @@ func (e *Engine) watchClock(ctx context.Context) {
 	var saved time.Time
 	var before time.Duration
 	for isReported := false; ctx.Err() == nil; wake.Sleep(ctx, wake.Aligned(fitEvery)) {
-		t, leap := e.clock.advance(time.Now())
-		if leap == 0 && before != 0 || leap < before-state.ClockTolerance {
+		t := e.clock.advance(time.Now())
+		if t.Leap == 0 && before != 0 || t.Leap < before-state.ClockTolerance {
 			e.clock.corrected.Set()
 			isReported, saved = false, time.Time{}
 		}
-		if before = leap; leap != 0 && !isReported && e.serving.Load() {
+		if before = t.Leap; t.Leap != 0 && !isReported && e.serving.Load() {
 			e.cfg.Logger.Warn("this engine doubts its clock", "reason", e.clock.doubt())
 			e.noteEngine("engine.clock_jumped", e.id, true, e.clock.doubt())
 			isReported = true

@@ -208,5 +208,9 @@ func (e *Engine) removeLostEngines(ctx context.Context) error {
 			return err
 		}
 	}
+	// They may come back with a quorum among them, and find this engine before it has loaded more than a snapshot.
+	if err := e.store.Snapshot(); err != nil {
+		return err
+	}
 	return e.cfg.Folder.UpdateSettings(func(s *datadir.Settings) { s.Alone = false })
 }

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 	"orch/engine/security/access"
 	"orch/engine/security/ca"
 )
@@ -40,12 +41,16 @@ func (e *Engine) NoQuorum() string {
 func (e *Engine) missingEngines() string {
 	var names []string
 	for _, p := range otherEngines(e.cfg.Folder) {
-		names = append(names, p.Name+" at "+p.Address)
+		name := p.Name + " at " + p.Address
+		if e.damages.of(p.NodeId, true, time.Now()) != "" {
+			name += ", whose log is damaged"
+		}
+		names = append(names, name)
 	}
 	if names == nil {
 		return ""
 	}
-	return ". Start or unlock the other engines (" + strings.Join(names, ", ") + ")"
+	return ". Start or unlock the other engines (" + strings.Join(names, "; ") + ")"
 }
 
 // authorize returns nil if this engine may answer a request from its own state.
@@ -60,6 +65,8 @@ func (e *Engine) authorize(r *http.Request) error {
 	switch {
 	case isLoaded, err == nil && r.URL.Path == access.Metrics: // an engine's own metrics don't come from the state
 		return err
+	case r.URL.Path == apiconnect.NodeServiceRejoinProcedure && caller.Verified && e.knows(caller):
+		return nil // it only records the damage
 	case e.isStalled():
 		return connect.NewError(connect.CodeUnavailable, errors.New(e.whyNoLeader()))
 	case e.hasLeader():
@@ -76,11 +83,15 @@ func (e *Engine) authorize(r *http.Request) error {
 	return refusal
 }
 
+// knows reports whether a peer is an engine by raft's configuration or this host's membership, which need no state.
+func (e *Engine) knows(peer ca.Identity) bool {
+	return peer.Role == ca.Engine && (e.serves(peer.ID) || slices.Contains(e.cfg.Wallet.Credentials().Engines, peer.ID))
+}
+
 // authorizeRaft returns nil if a peer may exchange raft messages with this engine. The state may not show yet that the
 // peer was removed, so the engines that this host knows get the first chance to load it.
 func (e *Engine) authorizeRaft(peer ca.Identity) error {
-	isKnown := e.serves(peer.ID) || slices.Contains(e.cfg.Wallet.Credentials().Engines, peer.ID)
-	if !isKnown && !e.isLoaded() && (e.store.Leads() || time.Since(e.opened) < electionTimeout) {
+	if !e.knows(peer) && !e.isLoaded() && (e.store.Leads() || time.Since(e.opened) < electionTimeout) {
 		return errors.New("it is not a known engine, and the log isn't read yet")
 	}
 	return access.Raft(e.store.View(), peer)

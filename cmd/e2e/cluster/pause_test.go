@@ -122,6 +122,33 @@ func TestEnginesComeBackOneByOne(t *testing.T) {
 	laptop.Healed()
 }
 
+// A recovery has removed two engines. They come back with a quorum of their own, while the real cluster has none.
+func TestRemovedEnginesStayOut(t *testing.T) {
+	f := newFleet(t)
+	later := e2e.NewClock(t).Program(400 * day)
+	f.three()
+	for _, name := range []string{"n3", "n2", "n1"} {
+		f.kill(name)
+	}
+	f.on("n1", "cluster", "recover", "--yes")
+	f.join("n4", "n1", f.token("n1", "engine"))
+	f.voters("n1", "n1", "n4")
+	f.kill("n4")
+	f.kill("n1")
+
+	f.program = later
+	f.start("n1")
+	f.doctor("n1").Finds("no quorum")
+	f.start("n2")
+	f.start("n3")
+	f.eventually("n1 refuses them", func() bool {
+		log, _ := os.ReadFile(filepath.Join(f.home("n1"), "engine.log"))
+		return strings.Contains(string(log), `reason="it was removed from the cluster"`)
+	})
+	f.start("n4")
+	f.voters("n1", "n1", "n4")
+}
+
 // The clock of the only engine is a year ahead for a while: first from a boot on, then after a jump.
 func TestClockJumpsAheadAndBack(t *testing.T) {
 	f := newFleet(t)
