@@ -20,7 +20,10 @@ const damagedWords = "the repository is damaged"
 // repositoryCheck returns how a run checks its repository before it backs up the track, or nil if it doesn't.
 func (t *track) repositoryCheck(run *api.BackupRun) *api.RepositoryCheck {
 	c, now, last := &api.RepositoryCheck{}, run.CreatedAt.AsTime(), t.startOf(run.Backup)
-	wasUnreadable := false
+	wasUnreadable := slices.ContainsFunc(t.ended, func(r *api.BackupRun) bool {
+		return r.Kind == api.RunRestore && strings.Contains(r.Work.GetError(), damagedWords) &&
+			!r.EndedAt.AsTime().Before(last)
+	})
 	for _, b := range t.usable {
 		switch {
 		case b.Target != run.Target:

@@ -15,7 +15,7 @@ import (
 // Check says how closely Repair looks.
 type Check struct {
 	// It reads the data of one of Parts parts, counted from 1. With 0, it compares the target's files with the index,
-	// and may take that from the cache.
+	// and may take trees from the cache.
 	Part, Parts uint32
 	Whole       []string // ids of the snapshots that aren't known to lack data; gaps in others are no news
 	Corrupt     []string // from the last check
@@ -31,7 +31,7 @@ type Damage struct {
 // removes no snapshot. Nobody may prune meanwhile.
 func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 	if c.Parts == 0 {
-		if _, news, err := r.checkStructure(ctx, c.Whole); news == "" || err != nil {
+		if _, news, err := r.checkStructure(ctx, c.Whole); err != nil || news == "" && r.loadsWithoutCache(ctx) {
 			return d, err
 		}
 	}
@@ -78,6 +78,14 @@ func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 	isSalvaged := func(file string) bool { return slices.Contains(f.salvageable, path.Base(file)) }
 	d.Corrupt = slices.DeleteFunc(f.corrupt, isSalvaged)
 	return d, nil
+}
+
+// loadsWithoutCache reports whether the target's own index and snapshot files can be read, as every restore needs them.
+// No snapshot has the tag, so restic reads nothing else.
+func (r Repository) loadsWithoutCache(ctx context.Context) bool {
+	r.CacheDir = ""
+	_, said, err := r.output(ctx, "stats", "--tag=none")
+	return err == nil && !said.hasSkipped
 }
 
 // checkStructure also returns the first sign of damage that wasn't known, or "".

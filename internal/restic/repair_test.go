@@ -20,8 +20,9 @@ func rewrite(change func([]byte) []byte) func(string) error {
 }
 
 var (
-	flip = rewrite(func(b []byte) []byte { b[20] ^= 1; return b })
-	cut  = rewrite(func(b []byte) []byte { return b[:20] })
+	flip  = rewrite(func(b []byte) []byte { b[20] ^= 1; return b })
+	empty = rewrite(func([]byte) []byte { return nil })
+	cut   = rewrite(func(b []byte) []byte { return b[:20] })
 )
 
 // fileOf returns the data, tree, index or snapshot of a repository that has one backup of 100 kB.
@@ -39,6 +40,7 @@ func TestABackupAfterARepairIsWhole(t *testing.T) {
 	for name, damage := range map[string]func(string) error{
 		"data lost": os.Remove, "data cut": cut, "data changed": flip, "tree lost": os.Remove, "tree changed": flip,
 		"index lost": os.Remove, "index changed": flip, "snapshot changed": flip,
+		"index emptied": empty, "snapshot emptied": empty, // the node's cache still has these
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, files := local(t), map[string]string{"sub/large": string(random(100_000))}
