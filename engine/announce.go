@@ -81,6 +81,7 @@ func (e *Engine) announceOnce(
 	ctx context.Context, others apiconnect.NodeServiceClient, ahead *time.Duration,
 ) (*api.Membership, error) {
 	if e.store.Leads() {
+		e.cfg.Wallet.SetLeaderTime(time.Now())
 		if !e.isLoaded() { // an old state may have this host as a worker, which would delete its log
 			return nil, nil
 		}
@@ -96,6 +97,7 @@ func (e *Engine) announceOnce(
 		return nil, err
 	}
 	if r.Msg.Now != nil { // older engines don't send it
+		e.cfg.Wallet.SetLeaderTime(r.Msg.Now.AsTime())
 		*ahead = fitness.Ahead(sent.Round(0), r.Msg.Now.AsTime(), time.Now().Round(0))
 	}
 	if e.otherLeader() != "" {

@@ -149,6 +149,21 @@ func TestRemovedEnginesStayOut(t *testing.T) {
 	f.voters("n1", "n1", "n4")
 }
 
+// The clock of one of three engines jumps a year ahead and back. It is the one that the laptop asks first.
+func TestOneOfThreeClocksJumps(t *testing.T) {
+	f := newFleet(t)
+	clock := e2e.NewClock(t)
+	f.three()
+	laptop := f.addLaptop("n1")
+	f.kill("n1")
+	f.start("n1") // as a child of the test
+	f.voters("n1", "n1", "n2", "n3")
+	clock.Jump(f.pid("n1"), 365*day)
+	laptop.Finds("n1", "its clock is", "ahead of the other engines")
+	clock.Jump(f.pid("n1"), 0)
+	laptop.Healed()
+}
+
 // The clock of the only engine is a year ahead for a while: first from a boot on, then after a jump.
 func TestClockJumpsAheadAndBack(t *testing.T) {
 	f := newFleet(t)

@@ -24,6 +24,31 @@ func roleOf(c *x509.Certificate) Role {
 	return Role(c.Subject.Organization[0])
 }
 
+// SetLeaderTime has the wallet go by the clock that dates the certificates for the next minute, and not by its own. So
+// a follower with a wrong clock locks nobody out.
+func (w *Wallet) SetLeaderTime(now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.leaderTime, w.heard = now, time.Now()
+}
+
+// now returns the time by which certificates are judged. w.mu is held.
+func (w *Wallet) now() time.Time {
+	if since := time.Since(w.heard); since < time.Minute {
+		return w.leaderTime.Add(since)
+	}
+	return time.Now()
+}
+
+// relayTime is now for connections between nodes. If the wallet's own certificate has expired, either its clock is
+// ahead or nobody can renew, and tasks must stay reachable: it is then the time of its last renewal.
+func (w *Wallet) relayTime() time.Time {
+	if now := w.now(); w.leaf == nil || !now.After(w.leaf.NotAfter) {
+		return now
+	}
+	return w.leaf.NotBefore.Add(Backdated)
+}
+
 // checkDates returns an error if a peer's certificate doesn't count at a time. A node's counts before its start, which
 // only shows that one of two clocks is wrong. w.mu is held.
 func (w *Wallet) checkDates(peer *x509.Certificate, now time.Time) error {

@@ -52,9 +52,8 @@ func TestExpiredEngines(t *testing.T) {
 // The clock of a synctest bubble shows the year 2000.
 func TestCertificatesFromTheFuture(t *testing.T) {
 	a := authority(t)
-	server := issue(t, a, ca.Engine, "e1")
 	for role, isAccepted := range map[ca.Role]bool{ca.Engine: true, ca.Agent: true, ca.Operator: false} {
-		client := issue(t, a, role, "x")
+		server, client, now := issue(t, a, ca.Engine, "e1"), issue(t, a, role, "x"), time.Now()
 		state, err := handshake(t, server.Server(), client.Client(ca.ProtoHTTP))
 		require.NoError(t, err)
 		require.False(t, ca.IsDue(client.Leaf(), 0.5, time.Now()))
@@ -62,6 +61,21 @@ func TestCertificatesFromTheFuture(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			require.Equal(t, isAccepted, server.Identify(&state).Verified, role)
 			require.True(t, ca.IsDue(client.Leaf(), 0.5, time.Now()))
+			server.SetLeaderTime(now)
+			require.True(t, server.Identify(&state).Verified, role)
 		})
+	}
+}
+
+func TestRelayWithAClockThatIsAhead(t *testing.T) {
+	a := authority(t)
+	node := issue(t, a, ca.Agent, "n1")
+	node.SetLeaderTime(time.Now().AddDate(1, 0, 0))
+	for life, want := range map[time.Duration]string{time.Hour: "n2", -30 * time.Minute: ""} {
+		peer, err := a.Wallet(ca.Subject{Role: ca.Agent, ID: "n2", Life: life})
+		require.NoError(t, err)
+		state, err := handshake(t, node.PeerServer(), peer.PeerClient("n1"))
+		require.NoError(t, err)
+		require.Equal(t, want, node.Peer(&state))
 	}
 }

@@ -17,7 +17,7 @@ func (w *Wallet) PeerServer() *tls.Config {
 // Peer returns the id of the node at the other end of a connection, or "" if it isn't a node of
 // this cluster.
 func (w *Wallet) Peer(s *tls.ConnectionState) string {
-	if id := w.Identify(s); id.Verified && id.Role != Operator {
+	if id := w.identifyAt(s, w.relayTime); id.Verified && id.Role != Operator {
 		return id.ID
 	}
 	return ""

@@ -35,6 +35,8 @@ type Wallet struct {
 	pair  *tls.Certificate // immutable, only replaced; empty if there is no certificate
 	leaf  *x509.Certificate
 	roots *x509.CertPool
+	// The leader's clock showed leaderTime at heard, which has a monotonic reading.
+	leaderTime, heard time.Time
 }
 
 // NewWallet returns a wallet with credentials.
@@ -136,7 +138,7 @@ func (w *Wallet) verifyServer(chain []*x509.Certificate) error {
 	if errors.As(err, &unknown) {
 		return errors.New("its certificate is of another cluster")
 	}
-	return cmp.Or(err, w.checkDates(chain[0], time.Now()))
+	return cmp.Or(err, w.checkDates(chain[0], w.now()))
 }
 
 func intermediates(chain []*x509.Certificate) *x509.CertPool {
@@ -182,7 +184,9 @@ type Identity struct {
 }
 
 // Identify returns the peer of a connection, or the zero Identity if it has no certificate.
-func (w *Wallet) Identify(s *tls.ConnectionState) Identity {
+func (w *Wallet) Identify(s *tls.ConnectionState) Identity { return w.identifyAt(s, w.now) }
+
+func (w *Wallet) identifyAt(s *tls.ConnectionState, now func() time.Time) Identity {
 	if s == nil || len(s.PeerCertificates) == 0 {
 		return Identity{}
 	}
@@ -193,7 +197,7 @@ func (w *Wallet) Identify(s *tls.ConnectionState) Identity {
 	}
 	id.Key, _ = KeyDigest(leaf.PublicKey)
 	w.mu.RLock()
-	roots, isCurrent := w.roots, w.checkDates(leaf, time.Now()) == nil
+	roots, isCurrent := w.roots, w.checkDates(leaf, now()) == nil
 	w.mu.RUnlock()
 	_, err := undated(leaf).Verify(x509.VerifyOptions{
 		Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
