@@ -104,7 +104,9 @@ func TestRestoresOnOtherHosts(t *testing.T) {
 	e2e.Must(t, set.Hosts[2].Crash())
 	e2e.Must(t, set.Hosts[2].Boot(t.Context()))
 	o.run(0, restore("--rehearse", "--backup", id)...)
-	for _, args := range [][]string{{"backup", "run", "cluster"}, {"webhook", "test", "ops"}, add, restore()} {
+	for _, args := range [][]string{
+		{"backup", "run", "cluster"}, {"webhook", "test", "ops"}, add, {"backup", "target", "key", add[3]}, restore(),
+	} {
 		require.Regexp(t, "a rehearsal", o.run(1, args...))
 	}
 	o.run(0, "backup", "verify", "cluster")

@@ -24,8 +24,11 @@ func (p *clusterStatus) examine() (all []Finding) {
 		if e.Damage != "" {
 			add(p.damagedEngine(e))
 		} else if e.State == api.EngineUnreachable {
-			add(subject(KindNode, e.Name).finding("it can't be reached", "on its host, run `systemctl status orch`").
-				called("engine " + e.Name))
+			advice := "on its host, run `systemctl status orch`"
+			if p.info.Autolock {
+				advice += ", and `orch cluster unlock` if it has restarted"
+			}
+			add(subject(KindNode, e.Name).finding("it can't be reached", advice).called("engine " + e.Name))
 		}
 	}
 	for _, n := range p.nodes {

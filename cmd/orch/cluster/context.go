@@ -207,6 +207,7 @@ func UnreachableContextHint(err error) string {
 		return fmt.Sprintf("\nCommands use the context in %s. If the engines' addresses have changed, "+
 			"an admin has to create a new one with `orch operator add`.", name)
 	}
-	return fmt.Sprintf("\nCommands use context %q. If its cluster is gone, remove it with `orch context rm %s`; "+
+	return fmt.Sprintf("\nCommands use context %q. If its hosts are up, `orch doctor` there tells whether they are "+
+		"stopped or locked. If its cluster is gone for good, remove it with `orch context rm %s`; "+
 		"`orch context use local` returns to this machine's cluster.", name, name)
 }

@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"connectrpc.com/connect"
@@ -87,6 +88,10 @@ func newKeyFile(ctx context.Context, client clients.Cluster, target string) (res
 	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
 	if err != nil {
 		return restic.KeyFile{}, err
+	}
+	if info.Msg.Cluster.GetLineage().GetRehearsal() { // it has the real cluster's id, but maybe other credentials
+		return restic.KeyFile{}, errors.New("this cluster is a rehearsal, which writes no key file: " +
+			"select the real one with `orch context use`")
 	}
 	return restic.KeyFile{Cluster: info.Msg.Cluster.GetName(), ClusterID: info.Msg.Cluster.GetId(), Target: target}, nil
 }
