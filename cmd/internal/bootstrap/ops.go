@@ -77,7 +77,7 @@ func (h *hostRun) op(ctx context.Context, op Op) error {
 	case OpStart:
 		return h.start(ctx)
 	case OpRestart:
-		if h.Role == api.RoleEngine && h.id != "" { // one engine at a time, until it is up
+		if h.Role == api.RoleEngine && h.id != "" && h.elected == nil { // one at a time, if there is a quorum
 			h.rolling.Lock()
 			h.rolls = true
 		}

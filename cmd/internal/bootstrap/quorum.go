@@ -25,6 +25,15 @@ func (s *HostState) isEngine(cluster string) bool {
 	return id != "" && id == cluster && role == api.RoleEngine
 }
 
+// acceptsExpired is the command set of the first engines that elect a leader although their certificates have expired.
+const acceptsExpired = 12
+
+// isLockedOut reports whether a host runs an earlier engine with an expired certificate, which is as good as stopped.
+func (s *HostState) isLockedOut() bool {
+	until := s.Facts.Status.GetCertificateUntil()
+	return until != nil && until.AsTime().Before(time.Now().Add(s.Facts.Skew)) && s.Facts.CommandSet < acceptsExpired
+}
+
 // whyNoLeader returns an error if the cluster exists but has no leader.
 func (r *run) whyNoLeader(ctx context.Context) error {
 	runs := func(s *HostState) bool { return s.isEngine(r.id) && s.Facts.Status != nil }
@@ -44,7 +53,7 @@ func (r *run) checkQuorum(good []*HostState) (stopped []*HostState, err error) {
 		return nil, nil
 	}
 	for _, s := range good {
-		if s.isEngine(r.id) && s.Facts.Status == nil {
+		if s.isEngine(r.id) && (s.Facts.Status == nil || s.isLockedOut()) {
 			stopped = append(stopped, s)
 		}
 	}
@@ -108,7 +117,8 @@ func checkLeader(ctx context.Context, c Cluster) error {
 
 // noQuorum adds the next step to the reason why the cluster has no leader.
 func (r *run) noQuorum(why error) error {
-	const majority = "bring back a majority of the engines; if they are lost for good, run `orch cluster recover` on "
+	const majority = "bring back a majority of the engines, and with autolock, run `orch cluster unlock` on each; " +
+		"if they are lost for good, run `orch cluster recover` on "
 	advice := majority + "one that is left, or `orch cluster restore` if none is\n" +
 		"  if the engines aren't in the inventory, use --join CONTEXT"
 	for _, s := range slices.Backward(r.all) {

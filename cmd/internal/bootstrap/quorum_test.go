@@ -45,6 +45,10 @@ func stoppedEngine(node string) string {
 func TestWithoutAQuorum(t *testing.T) {
 	engine := func(node string) string { return runningHost(node, api.RoleEngine, api.HostRunning) }
 	worker := runningHost("4", api.RoleAgent, api.HostRunning)
+	expired := func(node string) string {
+		return strings.NewReplacer("binary=new", "binary=old",
+			`"role"`, `"certificate_until": "1999-01-01T00:00:00Z", "role"`).Replace(engine(node))
+	}
 	const recover = "run `orch cluster recover` on n1"
 	for name, c := range map[string]struct {
 		command func(context.Context, Options) (*Result, error)
@@ -66,13 +70,19 @@ func TestWithoutAQuorum(t *testing.T) {
 			Run, []string{stoppedEngine("1"), stoppedEngine("2"), stoppedEngine("3"), wipedHost}, false, recover,
 			[]string{"n1", "n2", "n3"},
 		},
-		"upgrade":          {Upgrade, []string{engine("1")}, false, recover, nil},
-		"upgrade of wiped": {Upgrade, []string{engine("1"), wipedHost, wipedHost}, false, recover, nil},
+		"expired": {
+			Run, []string{engine("1"), expired("2"), expired("3"), worker}, false, "could be started",
+			[]string{"n2", "n3"},
+		},
+		"upgrade of expired": {Upgrade, []string{expired("1"), expired("2")}, false, "`orch bootstrap`", nil},
+		"upgrade":            {Upgrade, []string{engine("1")}, false, recover, nil},
+		"upgrade of wiped":   {Upgrade, []string{engine("1"), wipedHost, wipedHost}, false, recover, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				o, log := world(t, c.probes...)
 				o.Connect = func(func(context.Context) (net.Conn, error)) Cluster { return leaderless{} }
+				o.Binaries["amd64"].CommandSet = api.CommandSet
 				if c.join {
 					o.Join = leaderless{}
 				}
