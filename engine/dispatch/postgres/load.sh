@@ -1,4 +1,5 @@
 # shellcheck shell=sh
+export PGOPTIONS="$PGOPTIONS -c default_transaction_read_only=off" # it overrides the settings of databases and roles
 await_server
 sql </dev/null 2>/dev/null || sql -d template1 -c 'CREATE DATABASE postgres' </dev/null # an init script may drop it
 
@@ -33,7 +34,7 @@ script() {
 		"ALTER ROLE \"$PGUSER\" WITH "*) own=$line ;;
 		'\connect '*)
 			printf '%s\n' "$line"
-			cat && printf '%s\n' 'SET default_transaction_read_only = off;' "CHECKPOINT; $own SELECT 'all is loaded';"
+			cat && printf '%s\n' "CHECKPOINT; $own SELECT 'all is loaded';"
 			return
 			;;
 		*) printf '%s\n' "$line" ;;
