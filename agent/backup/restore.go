@@ -81,6 +81,7 @@ func (n *Node) fill(
 	ctx context.Context, o *api.BackupOrder, space *scratch.Space, folder string, progress progressFunc,
 ) error {
 	b, repo := o.Run.Backup, n.repositoryOf(o)
+	repo.RepairsIndex = o.Run.Kind != api.RunVerify // a volume that is lost gets no backup that would
 	if b.GetSpec().GetConsistency() == api.ConsistencyDump {
 		return (&loader{o, repo, space, dataOf(o.Run, folder), progress}).run(ctx)
 	}

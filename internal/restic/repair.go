@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+
+	"orch/internal/lazyregexp"
 )
 
 // Check says how closely Repair looks.
@@ -56,7 +58,7 @@ func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 	if f.failure != nil { // also for known gaps, as their packs may have been put back
 		_, err := r.write(ctx, call{args: []string{"rebuild-index"}})
 		if err != nil && (d.Found != "" || !errors.Is(err, ErrLocked)) {
-			return d, fmt.Errorf("%w, and its index can't be rebuilt: %w", ErrDamaged, err)
+			return d, fmt.Errorf("%w, and %w: %w", ErrDamaged, ErrIndex, err)
 		}
 	}
 	if f.unreadable != "" { // only reading the packs tells which one it is
@@ -119,4 +121,21 @@ func (r Repository) checkData(ctx context.Context, c Check) (findings, error) {
 		err = f.failure // nothing explains it
 	}
 	return f, err
+}
+
+// indexWords say that a file of the index is unreadable, or may be lost.
+var indexWords = lazyregexp.New(`<index/|not found in (repository|index)|[uU]nknown blob|blob <\S+> not found`)
+
+// readWithNewIndex rebuilds the index from the packs, and repeats a read that has failed with the given messages.
+func (r Repository) readWithNewIndex(ctx context.Context, c call, said *messages) (*messages, error) {
+	switch _, err := r.write(ctx, call{args: []string{"rebuild-index"}}); {
+	case errors.Is(err, ErrReadOnly):
+		return said, fmt.Errorf("%w%s, and %w in a rehearsal; a real restore does that, and so does "+
+			"`orch backup run` for this data on the real cluster", ErrDamaged, said.quote(), ErrIndex)
+	case err != nil:
+		return said, fmt.Errorf("%w, and %w: %w", ErrDamaged, ErrIndex, err)
+	case said.hasPrinted && c.stdout != nil:
+		return said, fmt.Errorf("%w%s; its index is rebuilt now, so try once more", ErrDamaged, said.quote())
+	}
+	return r.read(ctx, c)
 }

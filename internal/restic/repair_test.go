@@ -98,3 +98,16 @@ func TestABackupThatStaysBroken(t *testing.T) {
 	require.ErrorContains(t, r.Forget(t.Context(), []string{expired}), "the backups ["+old[:8]+"] lack data")
 	require.NoError(t, r.Forget(t.Context(), []string{expired, old}))
 }
+
+func TestARestoreRepairsTheIndex(t *testing.T) {
+	r := local(t)
+	r.RepairsIndex = true
+	s, err := r.BackupStream(t.Context(), restic.DumpName, writes([]byte("rows")), restic.BackupOptions{})
+	require.NoError(t, err)
+	for _, damage := range []func(string) error{flip, os.Remove} {
+		require.NoError(t, damage(fileOf(r, "index")))
+		var dump strings.Builder
+		require.NoError(t, r.Dump(t.Context(), s.ID, restic.DumpName, &dump))
+		require.Equal(t, "rows", dump.String())
+	}
+}

@@ -25,6 +25,7 @@ const DumpName = "dump"
 var (
 	ErrMissing       = errors.New("restic is not installed")
 	ErrDamaged       = errors.New("the repository is damaged")
+	ErrIndex         = errors.New("its index can't be rebuilt")
 	ErrWrongPassword = errors.New("the repository was written with another recovery key")
 	ErrNoFolder      = errors.New("the target's folder doesn't exist")
 	ErrNoRepository  = errors.New("there is no repository")
@@ -49,6 +50,7 @@ type Repository struct {
 	StallTimeout  time.Duration // how long restic may go without progress; 0: 5 minutes
 	LockTimeout   time.Duration // how long a call waits for a lock that is held; 0: 1 minute
 	ReadOnly      bool          // calls that write fail, and the others take no lock
+	RepairsIndex  bool          // Restore and Dump rebuild an index that is in their way
 }
 
 // Progress counts bytes. Size is 0 if it is unknown.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -82,6 +83,9 @@ func (r Repository) readSnapshot(ctx context.Context, id string, c call) error {
 		defer os.RemoveAll(r.CacheDir)
 	}
 	said, err := r.read(ctx, c)
+	if r.RepairsIndex && errors.Is(err, ErrDamaged) && slices.ContainsFunc(said.lines, indexWords.MatchString) {
+		said, err = r.readWithNewIndex(ctx, c, said)
+	}
 	if err == nil && said.find("ignoring error") != "" {
 		return said.explain(0, errors.New("it has skipped files"))
 	}

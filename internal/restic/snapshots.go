@@ -45,21 +45,20 @@ type Snapshot struct {
 	Paths  []string `json:"paths"`
 }
 
-// Snapshots returns all snapshots, oldest first.
+// Snapshots returns all snapshots, oldest first. If some can't be read, it returns the others with the error.
 func (r Repository) Snapshots(ctx context.Context) ([]Snapshot, error) {
 	out, said, err := r.output(ctx, "snapshots", "--json")
 	if err != nil {
 		return nil, err
 	}
-	if said.hasSkipped {
-		return nil, said.explain(0, errors.New("it could not load all snapshots"))
-	}
 	var all []Snapshot
-	if err := json.Unmarshal(out, &all); err != nil {
+	if err = json.Unmarshal(out, &all); said.hasSkipped {
+		err = said.explain(0, errors.New("it could not load all snapshots"))
+	} else if err != nil {
 		return nil, fmt.Errorf("cannot read restic's list of snapshots: %w", err)
 	}
 	slices.SortStableFunc(all, func(a, b Snapshot) int { return a.Time.Compare(b.Time) })
-	return all, nil
+	return all, err
 }
 
 // Forget removes snapshots, and the data that only they have used. Those that are gone already are no error.

@@ -14,12 +14,13 @@ import (
 func Fetch(ctx context.Context, repo restic.Repository, w Wanted, dir string) (Folder, error) {
 	folder := Folder{Dir: dir, Password: repo.Password}
 	all, err := repo.Snapshots(ctx)
+	isPartial := errors.Is(err, restic.ErrDamaged) && len(all) > 0
 	switch {
 	case errors.Is(err, restic.ErrWrongPassword):
 		return folder, fmt.Errorf("the key doesn't open %s: it belongs to another target or cluster", repo.URL)
 	case errors.Is(err, restic.ErrNoRepository), err == nil && len(all) == 0:
 		return folder, fmt.Errorf("there is no backup of a cluster at %s: check the URL", repo.URL)
-	case err != nil:
+	case err != nil && !isPartial:
 		return folder, restic.WithoutCluster(err)
 	}
 	states := statesOf(all)
@@ -27,10 +28,16 @@ func Fetch(ctx context.Context, repo restic.Repository, w Wanted, dir string) (F
 	if err != nil {
 		return folder, err
 	}
+	if isPartial && w.Backup == "" {
+		return folder, choiceOf("The target has a damaged backup of the cluster, which may be the newest. "+
+			"The best one that can be read is:", []*stored{chosen})
+	}
 	if err := folder.empty(); err != nil {
 		return folder, err
 	}
-	if err := repo.Restore(ctx, chosen.ID, dir, nil); errors.Is(err, restic.ErrDamaged) {
+	repo.RepairsIndex = true
+	err = repo.Restore(ctx, chosen.ID, dir, nil)
+	if errors.Is(err, restic.ErrDamaged) && !errors.Is(err, restic.ErrIndex) {
 		return folder, fmt.Errorf("%w; --at %s chooses an older backup",
 			err, chosen.Time.Add(-time.Second).UTC().Format(time.RFC3339))
 	} else if err != nil {

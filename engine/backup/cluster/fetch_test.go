@@ -61,3 +61,32 @@ func TestFetchFromS3(t *testing.T) {
 		require.NotContains(t, err.Error(), "orch backup target add", "there is no cluster to run it on")
 	}
 }
+
+// No cluster is left whose next backup would repair the repository.
+func TestFetchDespiteADamagedFile(t *testing.T) {
+	restictest.Need(t)
+	r := newRig(t)
+	r.Link = func(context.Context, []*api.Image, *layerfile.Store) ([]string, error) { return nil, nil }
+	r.lead()
+	older := r.work(&api.BackupRun{Id: "1", Kind: api.RunBackup})
+	require.Empty(t, older.Error)
+	repo := r.repo
+	fetch := func(w Wanted, isRehearsal bool) error {
+		repo.ReadOnly = isRehearsal
+		_, err := Fetch(t.Context(), repo, w, t.TempDir())
+		return err
+	}
+	const id = "ee936c4833685b12411c8f6d3347d4d6dc0327cdf2695a1b0d93ae5a56593cd0"
+
+	require.NoError(t, os.WriteFile(filepath.Join(repo.URL, "index", id), nil, 0o600))
+	err := fetch(Wanted{}, true)
+	require.ErrorContains(t, err, "`orch backup run`")
+	require.NotContains(t, err.Error(), "--at")
+	require.NoError(t, fetch(Wanted{}, false))
+
+	require.NoError(t, os.WriteFile(filepath.Join(repo.URL, "snapshots", id), nil, 0o600))
+	err = fetch(Wanted{}, false)
+	require.ErrorAs(t, err, new(ChoiceError))
+	require.ErrorContains(t, err, older.Snapshot[:8])
+	require.NoError(t, fetch(Wanted{Backup: older.Snapshot[:8]}, true))
+}
