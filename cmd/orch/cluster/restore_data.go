@@ -41,6 +41,8 @@ type recovery struct {
 	volumes  []*api.VolumeStatus
 	stacks   []*api.StackStatus
 	backedUp map[string]bool // by id of a volume
+	// recoveries has the last one that was seen in a row, by its key. The volume's next backup replaces it there.
+	recoveries map[string]*api.VolumeOperation
 
 	lateEngines []*api.EngineStatus // that have no vote yet
 }
@@ -48,6 +50,7 @@ type recovery struct {
 // run recovers the volumes, and waits for the stacks. Its errors are those that end it early; summary has the others.
 func (r *recovery) run(ctx context.Context, client clients.Cluster, record *datadir.Restored) error {
 	r.client, r.record, r.failures = client, record, map[string]string{}
+	r.recoveries = map[string]*api.VolumeOperation{}
 	if out := r.cmd.OutOrStdout(); r.json {
 		r.cmd.SetOut(r.cmd.ErrOrStderr())
 		defer r.cmd.SetOut(out)
@@ -85,6 +88,12 @@ func (r *recovery) look(ctx context.Context) error {
 	}
 	r.nodes, r.stacks = nodes.Msg.Nodes, stacks.Msg.Stacks
 	r.volumes = slices.DeleteFunc(volumes.Msg.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
+	for _, v := range r.volumes {
+		op := v.Row.Operation
+		if op.GetKind() == api.OperationRecover && op.StartedAt.AsTime().After(r.record.TakenAt) {
+			r.recoveries[v.Row.Key()] = op
+		}
+	}
 	return nil
 }
 

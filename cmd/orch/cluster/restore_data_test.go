@@ -6,9 +6,11 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/membership/datadir"
 )
 
 // slowNode is a cluster with a volume and its backup. Its node is up, and has the next of some facts at each look, as
@@ -16,6 +18,7 @@ import (
 type slowNode struct {
 	clients.Cluster
 	facts []*api.NodeFacts
+	row   api.Volume
 }
 
 func (c *slowNode) ListNodes(
@@ -26,10 +29,10 @@ func (c *slowNode) ListNodes(
 	return connect.NewResponse(&api.ListNodesResponse{Nodes: []*api.Node{n}}), nil
 }
 
-func (*slowNode) ListVolumes(
+func (c *slowNode) ListVolumes(
 	context.Context, *connect.Request[api.ListVolumesRequest],
 ) (*connect.Response[api.ListVolumesResponse], error) {
-	all := []*api.VolumeStatus{{Id: "shop/data", Row: &api.Volume{}}}
+	all := []*api.VolumeStatus{{Id: "shop/data", Row: &c.row}}
 	return connect.NewResponse(&api.ListVolumesResponse{Volumes: all}), nil
 }
 
@@ -53,4 +56,14 @@ func TestARestoreWaitsForTheFactsOfItsNodes(t *testing.T) {
 		require.NoError(t, r.awaitNodes(t.Context()))
 		require.Same(t, all, r.nodes[0].Facts)
 	}
+}
+
+func TestTheSummaryHasAVolumeThatWasBackedUpAfterItsRecovery(t *testing.T) {
+	c, taken := &slowNode{facts: make([]*api.NodeFacts, 2)}, timestamppb.Now()
+	r := &recovery{client: c, record: &datadir.Restored{}, recoveries: map[string]*api.VolumeOperation{}}
+	c.row.Operation = &api.VolumeOperation{Kind: api.OperationRecover, Target: "new", Generation: 1, TakenAt: taken}
+	require.NoError(t, r.look(t.Context()))
+	c.row.NodeId, c.row.Generation, c.row.Operation = "new", 1, &api.VolumeOperation{Kind: api.OperationBackup}
+	require.NoError(t, r.look(t.Context()))
+	require.Equal(t, []restoredVolume{{ID: "shop/data", TakenAt: taken.AsTime()}}, r.summarize("prod").Volumes)
 }

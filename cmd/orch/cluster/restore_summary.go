@@ -15,6 +15,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
+	"orch/internal/restic"
 )
 
 const rehearsalNote = "This is a rehearsal: it writes to no target, orders no certificate, sends no webhook and " +
@@ -72,20 +73,25 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 		Seconds: int(time.Since(r.started).Seconds()), Rehearsal: r.record.Rehearsal,
 	}
 	for _, v := range r.volumes {
-		result, op := restoredVolume{ID: v.Id, Node: v.Node}, v.Row.Operation
-		isRecovery := op.GetKind() == api.OperationRecover && op.StartedAt.AsTime().After(r.record.TakenAt)
+		result, op := restoredVolume{ID: v.Id, Node: v.Node}, r.recoveries[v.Row.Key()]
+		isNew := !v.Row.Restored && v.Row.CreatedAt.AsTime().After(r.record.TakenAt)
 		switch {
-		case v.Problem == "" && isRecovery && op.Committed():
+		case v.Problem == "" && op != nil && op.Generation == v.Row.Generation && op.Target == v.Row.NodeId:
 			result.TakenAt = op.TakenAt.AsTime()
-		case v.Problem == "" && (!v.Row.Exists || v.Unpinned || !v.Row.Restored):
+		case v.Problem == "" && (!v.Row.Exists || v.Unpinned || isNew):
 			continue // it had no data, or is younger than the restore
 		case v.Problem == "":
 		case !r.backedUp[v.Id]:
 			result.Problem = "it has no backup, so its tasks wait: " + v.Advice
 		case r.failures[v.Row.Key()] != "":
 			result.Problem = r.failures[v.Row.Key()]
-		case isRecovery && op.Reason != "":
+		case op.GetReason() != "":
 			result.Problem = "its recovery failed: " + op.Reason
+			has := func(e error) bool { return strings.Contains(op.Reason, e.Error()) }
+			if has(restic.ErrDamaged) && !has(restic.ErrIndex) {
+				result.Problem += fmt.Sprintf("; `orch backup ls %s` lists older backups for "+
+					"`orch volume recover %[1]s --backup ID`", v.Id)
+			}
 		default:
 			result.Problem = fmt.Sprintf("%s; `orch volume recover %s` restores its backup", v.Problem, v.Id)
 		}
@@ -104,7 +110,7 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 	}
 	for _, former := range r.record.Nodes {
 		if !slices.ContainsFunc(r.nodes, func(n *api.Node) bool { return n.Name == former.Name }) {
-			s.Notes = append(s.Notes, removedNote(former))
+			s.Notes = append(s.Notes, removedNote(former, r.nodes))
 		}
 	}
 	if at := r.record.Earlier; !at.IsZero() {
@@ -126,10 +132,12 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 	return s
 }
 
-func removedNote(n datadir.FormerNode) string {
+func removedNote(n datadir.FormerNode, nodes []*api.Node) string {
 	var labels []string
 	for _, key := range slices.Sorted(maps.Keys(n.Labels)) {
-		labels = append(labels, key+"="+n.Labels[key])
+		if !slices.ContainsFunc(nodes, func(other *api.Node) bool { return other.Labels[key] == n.Labels[key] }) {
+			labels = append(labels, key+"="+n.Labels[key])
+		}
 	}
 	if len(labels) == 0 {
 		return fmt.Sprintf("The old node %s has no successor, and is removed.", n.Name)
