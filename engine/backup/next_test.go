@@ -233,6 +233,7 @@ func TestARestoredClusterKeepsEverythingForADay(t *testing.T) {
 		w.must(err)
 	}
 	require.Empty(t, w.view().OpenBackupRuns())
+	require.Equal(t, "run `orch backup run app/data`", w.status().Advice)
 	w.pass(23*time.Hour + 30*time.Minute)
 	require.EqualValues(t, 25, w.status().Count)
 	w.pass(2 * time.Hour)

@@ -124,6 +124,8 @@ func (t *track) trouble(v state.View) (why, advice string, failed bool) {
 	switch o := t.obstacle(v); {
 	case o != nil && (!failed || !o.passes):
 		return phrase.Text(o.why), o.advice, failed
+	case failed && phrase.ReasonOf(last).GetCode() == phrase.ClusterRestored.Code:
+		return "the last run was cut off: " + phrase.Reason(last), "run `orch backup run " + t.id + "`", true
 	case failed:
 		return "the last run failed: " + phrase.Reason(last),
 			"fix the cause, then run `orch backup run " + t.id + "`", true

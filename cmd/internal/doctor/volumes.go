@@ -120,7 +120,7 @@ func retryAdvice(v *api.VolumeStatus) (string, Remedy) {
 	case op.Kind == api.OperationRecover:
 		return "its data is unchanged; `orch volume recover " + v.Id + "` tries again", RemedyRecoverVolume
 	}
-	return "its data is unchanged; `orch volume restore " + v.Id + "` tries again", ""
+	return "its data is unchanged; `orch volume restore " + v.Id + "` tries again, and replaces that data", ""
 }
 
 func (p *clusterStatus) hasConverged(stack string) bool {
