@@ -75,6 +75,7 @@ func TestRestoresOnOtherHosts(t *testing.T) {
 		"--rehearse"), "needs spare hosts")
 
 	// Without --rehearse, the spare host becomes a fork, and both clusters notice.
+	e2e.Says(t, o.run(0, restore("--dry-run")...), "this cluster still runs at context orch.")
 	e2e.Says(t, o.run(0, restore()...), "the same cluster still runs at context orch,")
 	o.run(0, "backup", "run", "cluster")
 	o.run(0, "context", "use", "orch")
@@ -115,6 +116,11 @@ func TestRestoresOnOtherHosts(t *testing.T) {
 	require.NotContains(t, out, "Context orch is removed")
 	require.Equal(t, before, changeTimes(t, target))
 
+	if strings.Contains(out, "some data may stay") { // Docker is installed, but doesn't run
+		e2e.Says(t, o.run(1, restore()...), "remove its file /var/lib/orch.rehearsal")
+		e2e.Must(t, e2e.On(t, set.Hosts[2], "rm", "/var/lib/orch.rehearsal").Run())
+	}
+
 	// On a terminal, the restore asks.
 	keyboard, terminal, err := pty.Open()
 	e2e.Must(t, err)
@@ -135,4 +141,32 @@ func TestRestoresOnOtherHosts(t *testing.T) {
 		e2e.Says(t, o.run(0, "volume", "restore", "shop/"+v, "--backup", forked[i], "--yes"), "has no record of backup")
 	}
 	has("10")
+}
+
+// A rehearsal has the real cluster's id, and so have its volumes.
+func TestNoRestoreFindsTheVolumesOfARehearsal(t *testing.T) {
+	set, o := sshHosts(t, 1, true)
+	h := set.Hosts[0]
+	inventory := o.file("hosts.txt", h.Addr+"\n")
+	bootstrap := func(exit int, flags ...string) string {
+		return o.run(exit, append([]string{"bootstrap", "-F", o.ssh, "--yes", inventory}, flags...)...)
+	}
+	e2e.Must(t, set.Load(t.Context(), e2e.Image))
+	bootstrap(0)
+	state := filepath.Join(set.Dir, "state")
+	o.run(0, "cluster", "backup", state)
+	bootstrap(0, "--reset")
+	bootstrap(0, "--restore", state, "--rehearse")
+	o.run(0, "run", o.file("shop.star", `stack("shop", services = [service("db", image = "`+e2e.Image+`",
+    mounts = [mount("data", "/data")], update = rollout(monitor = "0s"))])`))
+
+	const refusal = "the volumes of a rehearsal"
+	e2e.Must(t, e2e.On(t, h, "/usr/local/bin/orch", "cluster", "leave", "--force", "--yes").Run())
+	out, _ := e2e.On(t, h, "/usr/local/bin/orch", "cluster", "restore", state).CombinedOutput()
+	e2e.Says(t, string(out), refusal)
+	e2e.Says(t, bootstrap(1, "--restore", state), refusal)
+	e2e.Says(t, bootstrap(0, "--reset"), "no restore can use this host")
+	e2e.Says(t, bootstrap(1, "--restore", state), refusal)
+	require.NotContains(t, bootstrap(0, "--reset", "--delete-data"), "stay in Docker")
+	bootstrap(0, "--restore", state)
 }

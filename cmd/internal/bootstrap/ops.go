@@ -240,6 +240,9 @@ func (h *hostRun) admit(ctx context.Context) error {
 
 // start starts or restarts orch.
 func (h *hostRun) start(ctx context.Context) error {
+	if err := h.markRehearsal(ctx); err != nil {
+		return err
+	}
 	if err := h.takeOver(ctx); err != nil {
 		return err
 	}

@@ -76,6 +76,7 @@ type Facts struct {
 
 	ClusterName string            // from the data folder
 	Restored    *datadir.Restored // likewise; nil: no cluster was restored here
+	Rehearsed   string            // id of the cluster in its datadir.RehearsalFile
 }
 
 // usersPath is the file that lists the users of a host with their home folders.
@@ -170,6 +171,11 @@ func parseFacts(text string, started time.Time) (*Facts, error) {
 			return nil, fmt.Errorf("cannot parse orch's status on the host: %w", err)
 		}
 		f.Status = s
+	}
+	if v["rehearsal"] != "" {
+		var was identity
+		_ = json.Unmarshal([]byte(v["rehearsal"]), &was) // a damaged file counts, too
+		f.Rehearsed = cmp.Or(was.ClusterID, "unknown")
 	}
 	if v["prepared"] != "" {
 		f.Identity = &identity{}

@@ -85,8 +85,11 @@ func (h *hostRun) readOwnership(ctx context.Context) (o ownership, err error) {
 			h.warn(OpRemove, "%s is damaged, so what it lists is not deleted: %v", path, err)
 		}
 	}
-	if id, _, _ := h.Facts.member(); id != "" {
-		o.Clusters = append(o.Clusters, id)
+	current, _, _ := h.Facts.member()
+	for _, id := range []string{current, h.Facts.Rehearsed} {
+		if id != "" {
+			o.Clusters = append(o.Clusters, id)
+		}
 	}
 	o.Images = append(o.Images, ledger...)
 	return o, nil

@@ -112,7 +112,7 @@ func (h *hostRun) reset(ctx context.Context, ops []Op) (changed bool, err error)
 	h.reportRemains(remains)
 	if unlisted != nil {
 		h.warn(OpRemove, "some data may stay: %v", unlisted)
-	} else if !h.DryRun && !slices.ContainsFunc(remains, isOwn) {
+	} else if err = h.unmarkRehearsal(ctx, remains); err == nil && !h.DryRun && !slices.ContainsFunc(remains, isOwn) {
 		err = h.saveOwnership(ctx, ownership{})
 	}
 	return changed, err

@@ -28,6 +28,8 @@ type Restore struct {
 	// Args are further arguments of `orch host restore`, and Input is its standard input, which has the secrets.
 	Args  []string
 	Input []byte
+	// Begin, if set, is called before the first change, unless the run continues a restore. An error ends the run.
+	Begin func() error
 	// Choose gets a text that lists backups, such as forks, and returns the id of one.
 	Choose func(list string) (string, error)
 	// Finish is called once all hosts are nodes, with what Options.Connect has returned.

@@ -64,6 +64,7 @@ func TestRestoreNeedsEmptyHosts(t *testing.T) {
 	for want, probes := range map[string][]string{
 		`n2 is an engine of cluster "c"`:    {worker, runningHost("1", "engine", "running"), wipedHost},
 		`n3 is a worker of cluster "prod"`:  {wipedHost, wipedHost, worker},
+		"volumes of a rehearsal":            {wipedHost, `rehearsal={"cluster_id": "c"}`, wipedHost},
 		"a restore needs all hosts":         {wipedHost, unreachableHost, wipedHost},
 		"was restored from another backup":  {stoppedEngine("1") + strings.Replace(record, `"a"`, `"b"`, 1)},
 		"n2 is still a node of the cluster": {stoppedEngine("1") + record, stoppedEngine("old"), wipedHost},

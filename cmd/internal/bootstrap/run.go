@@ -43,6 +43,8 @@ type run struct {
 	leaderless error
 	restored   *datadir.Restored // nil: the cluster isn't from a backup
 
+	joinsRehearsal bool // Options.Join is one
+
 	rolling   sync.Mutex // held while an engine restarts
 	reporting sync.Mutex // held while Report runs
 
@@ -74,7 +76,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 			return nil, fmt.Errorf("cannot reach the cluster to join: %w", err)
 		}
 		r.id, r.Cluster, r.client = info.Cluster.GetId(), info.Cluster.GetName(), o.Join
-		others = len(info.Engines)
+		others, r.joinsRehearsal = len(info.Engines), info.Cluster.GetLineage().GetRehearsal()
 	}
 	// This needs no host, so it comes first.
 	if err := checkExplicitRoles(o.Hosts, others); err != nil {
@@ -94,7 +96,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		}
 	}
 	r.restored = restoredOf(r.all, r.id)
-	if err := checkRestored(r.all, r.Restore, r.restored); err != nil {
+	if err := cmp.Or(checkRestored(r.all, r.Restore, r.restored), r.checkRehearsed()); err != nil {
 		return nil, fmt.Errorf("nothing was changed: %w", err)
 	}
 	is := map[int]string{}
@@ -157,6 +159,10 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	switch {
 	case r.Restore != nil && first == nil:
 		r.say(Event{State: EventNote, Text: "Continuing the restore of " + r.restored.At.Format(time.RFC3339) + "."})
+	case r.Restore != nil && r.Restore.Begin != nil:
+		if err := r.Restore.Begin(); err != nil {
+			return nil, err
+		}
 	case r.Restore == nil && first != nil:
 		r.say(Event{State: EventNote, Text: fmt.Sprintf("The hosts will form the new cluster %q.", r.Cluster)})
 	}
@@ -223,7 +229,11 @@ func (r *run) probeAll(ctx context.Context) {
 		r.say(Event{Host: name, Op: OpProbe, State: EventFailed, Text: s.Err.Error()})
 	})
 	if id, name := clusterOf(r.all); id != "" {
-		r.say(Event{State: EventNote, Text: fmt.Sprintf("Found cluster %q on the hosts.", cmp.Or(name, id))})
+		what := "cluster"
+		if record := restoredOf(r.all, id); record != nil && record.Rehearsal {
+			what = "a rehearsal of cluster"
+		}
+		r.say(Event{State: EventNote, Text: fmt.Sprintf("Found %s %q on the hosts.", what, cmp.Or(name, id))})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"os/user"
 
 	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/daemon"
 	"orch/engine"
 	"orch/engine/membership/datadir"
@@ -48,6 +49,11 @@ func Create(f *datadir.Folder, cluster, name, address string) error {
 
 // Restore makes the host of a data folder the only engine of the cluster in a backup.
 func Restore(ctx context.Context, f *datadir.Folder, r Restoration) error {
+	for _, dir := range []string{f.Dir, clients.InstalledDir} { // after a leave, the default is another folder
+		if _, err := os.Stat(datadir.RehearsalFile(dir)); err == nil {
+			return datadir.RehearsedError("this host", dir)
+		}
+	}
 	host := engine.Restoration{
 		Node: r.Node, Address: r.Address, Source: r.Source, Hosts: r.Hosts, Rehearsal: r.Rehearsal,
 	}

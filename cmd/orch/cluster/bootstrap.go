@@ -278,6 +278,7 @@ func (f *bootstrapFlags) prepareRestore(cmd *cobra.Command, p *bootstrapProgress
 		return err
 	}
 	f.Restore = f.backup.forBootstrap()
+	f.Restore.Begin = func() error { return f.warnOfOriginal(cmd, p) }
 	f.Restore.Choose = func(list string) (string, error) {
 		p.stop() // no other host is at work yet
 		return chooseBackup(cmd, list, f.yes)

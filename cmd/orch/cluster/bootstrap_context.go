@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/bootstrap"
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/engine/security/ca"
@@ -36,6 +38,23 @@ func clusterAt(ctx context.Context, name string) *api.Cluster {
 
 // contextWorks reports whether the cluster of a saved context answers.
 func contextWorks(ctx context.Context, name string) bool { return clusterAt(ctx, name) != nil }
+
+// warnOfOriginal warns if the cluster to restore still answers at a saved context. On a terminal, it also asks.
+func (f *bootstrapFlags) warnOfOriginal(cmd *cobra.Command, p *bootstrapProgress) error {
+	if f.backup.rehearse {
+		return nil
+	}
+	names, _ := contextsOf(f.backup.clusterID()) // a restore needs no contexts
+	for _, name := range names {
+		if c := clusterAt(cmd.Context(), name); c != nil && !c.Lineage.GetRehearsal() {
+			p.stop()
+			fmt.Fprintf(cmd.ErrOrStderr(), "Warning: this cluster still runs at context %s. A restored one writes to "+
+				"the same backup targets, and deletes old backups there; to test a restore, use --rehearse.\n", name)
+			return cli.Confirm(cmd, f.yes || f.DryRun || cli.Terminal(cmd) == nil, "Restore it anyway?")
+		}
+	}
+	return nil
+}
 
 // operatorName returns a name for the operator who runs this command: USER-HOST.
 func operatorName() string {

@@ -170,23 +170,28 @@ func removeContext(cmd *cobra.Command, name string) error {
 	return cli.Report(cmd, nil, "Context %s is removed.", name)
 }
 
+// contextsOf returns the names of the saved contexts of the clusters with some ids.
+func contextsOf(clusters ...string) ([]string, error) {
+	names, err := clients.ContextNames()
+	return slices.DeleteFunc(names, func(name string) bool {
+		c, err := clients.ReadContext(name)
+		if name == clients.LocalContext || err != nil || c.SSH != "" {
+			return true // without credentials, its cluster is unknown
+		}
+		creds, err := c.ParseCredentials()
+		return err != nil || !slices.Contains(clusters, creds.ClusterId)
+	}), err
+}
+
 // removeEndedContexts removes the contexts of clusters that no longer answer after their hosts were reset. clusters are
 // their ids. The end of a rehearsal leaves the real cluster's contexts alone.
 func removeEndedContexts(cmd *cobra.Command, clusters []string, rehearsal bool) error {
-	names, err := clients.ContextNames()
-	if err != nil || len(clusters) == 0 {
+	names, err := contextsOf(clusters...)
+	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if name == clients.LocalContext || rehearsal && !strings.Contains(name, rehearsalSuffix) {
-			continue
-		}
-		c, err := clients.ReadContext(name)
-		if err != nil || c.SSH != "" {
-			continue // without credentials, its cluster is unknown
-		}
-		creds, err := c.ParseCredentials()
-		if err != nil || !slices.Contains(clusters, creds.ClusterId) || contextWorks(cmd.Context(), name) {
+		if rehearsal && !strings.Contains(name, rehearsalSuffix) || contextWorks(cmd.Context(), name) {
 			continue
 		}
 		if err := removeContext(cmd, name); err != nil {

@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -43,6 +45,15 @@ func (b *backupSource) flags(cmd *cobra.Command) {
 }
 
 func (b *backupSource) isTarget() bool { return b.keyPath != "" }
+
+// clusterID returns the id of the backup's cluster, or "" if the file doesn't have it.
+func (b *backupSource) clusterID() string {
+	var header struct {
+		ClusterID string `json:"cluster_id"`
+	}
+	_ = json.NewDecoder(bytes.NewReader(b.state)).Decode(&header) // the restore reports a damaged file
+	return cmp.Or(b.key.ClusterID, header.ClusterID)
+}
 
 // load checks the flags, and reads the files that they name. flag is the one that names a target.
 func (b *backupSource) load(cmd *cobra.Command, flag string) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -13,6 +14,17 @@ import (
 
 // restoredFile has a Restored. It is written before anything else of a restore, and has no secrets.
 const restoredFile = "restored.json"
+
+// RehearsalFile returns the path of a copy of the membership that a host has had in a rehearsal. That has the real
+// cluster's id, so its volumes would pass for real ones. The file is beside the data folder, and stays as long as they.
+func RehearsalFile(dir string) string { return filepath.Clean(dir) + ".rehearsal" }
+
+// RehearsedError returns the refusal of a host that has a RehearsalFile.
+func RehearsedError(host, dir string) error {
+	return fmt.Errorf("%s may still have the volumes of a rehearsal, which would pass for the real ones: delete them "+
+		"with `orch bootstrap --reset --delete-data` and an inventory of only the rehearsal's hosts\n  if it was "+
+		"reset already, and Docker never ran there, remove its file %s", host, RehearsalFile(dir))
+}
 
 // Restored records that this host's cluster came from a backup. The state forgets the nodes that a restore removes, so
 // the commands that bring in their successors and their data continue from this record.

@@ -76,6 +76,7 @@ say supervisor "$(sum "$4")"
 for f in membership.json raft.db ca.key; do [ -e "$1/$f" ] && say state there; done
 say membership "$(cat "$1/membership.json" 2>/dev/null)"
 say restored "$(cat "$1/restored.json" 2>/dev/null)"
+say rehearsal "$(cat "${1%/}.rehearsal" 2>/dev/null)"
 bin=$2
 holder=/proc/$(head -c 20 "$1/lock" 2>/dev/null | tr -cd 0-9)
 for f in "$holder"/fd/*; do # it may have been installed elsewhere
