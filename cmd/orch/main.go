@@ -11,6 +11,8 @@ import (
 	"runtime/debug"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
@@ -39,13 +41,13 @@ func main() {
 
 // run runs a command line, prints its error and returns the exit code.
 func run(args []string) int {
+	root := newRoot(args...)
 	ctx, stop := context.Background(), func() {}
 	if !language.InChild {
-		ctx, stop = interruptible()
+		ctx, stop = interruptible(abortMessage(root, args))
 	}
 	defer stop()
 	stderr := term.To(os.Stderr)
-	root := newRoot(args...)
 	root.SetOut(term.To(os.Stdout))
 	root.SetErr(stderr)
 	root.SetArgs(args)
@@ -71,8 +73,16 @@ func run(args []string) int {
 	return 1
 }
 
+// abortMessage returns what a command line prints when it is interrupted twice.
+func abortMessage(root *cobra.Command, args []string) string {
+	if cmd, _, err := root.Find(args); err == nil && cmd.CommandPath() == "orch run" {
+		return "interrupted twice: exiting; tasks may still run (`orch down` stops them)"
+	}
+	return "interrupted twice: exiting without cleaning up"
+}
+
 // interruptible returns a context that is canceled by the first SIGINT or SIGTERM. The second one exits the process.
-func interruptible() (context.Context, func()) {
+func interruptible(message string) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -82,7 +92,7 @@ func interruptible() (context.Context, func()) {
 		}
 		cancel()
 		if _, ok := <-signals; ok {
-			fmt.Fprintln(os.Stderr, "interrupted twice: exiting; tasks may still run (`orch down` stops them)")
+			fmt.Fprintln(os.Stderr, message)
 			os.Exit(130)
 		}
 	}()

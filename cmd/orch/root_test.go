@@ -49,3 +49,11 @@ func TestRootHelp(t *testing.T) {
 	}
 	assert.Subset(t, names, commonCommands)
 }
+
+// Only `orch run` starts a cluster that Ctrl-C should have stopped.
+func TestOnlyAnAbortedRunAdvisesDown(t *testing.T) {
+	for line, want := range map[string]bool{"run a.star": true, "upgrade run": false, "job run a": false, "": false} {
+		args := strings.Fields(line)
+		assert.Equal(t, want, strings.Contains(abortMessage(newRoot(args...), args), "orch down"), line)
+	}
+}

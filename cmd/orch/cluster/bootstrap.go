@@ -293,8 +293,12 @@ func (f *bootstrapFlags) prepareRestore(cmd *cobra.Command, p *bootstrapProgress
 // failedFile is the inventory of the hosts that failed, in the current folder.
 const failedFile = "hosts.failed.txt"
 
-// writeFailed writes failedFile and prints the command that retries its hosts.
+// writeFailed writes failedFile and prints the command that retries its hosts, unless the run was interrupted.
 func (f *bootstrapFlags) writeFailed(cmd *cobra.Command, inventory string, r *bootstrap.Result) error {
+	if cmd.Context().Err() != nil { // the hosts whose turn had not come are not among the failed ones
+		fmt.Fprintln(cmd.ErrOrStderr(), "Not all hosts are done. To continue, run the same command again.")
+		return nil
+	}
 	retry := cmd.CommandPath()
 	if f.reset {
 		if retry += " --reset"; f.DeleteData {

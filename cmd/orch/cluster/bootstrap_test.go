@@ -1,0 +1,26 @@
+package cluster
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+
+	"orch/cmd/internal/bootstrap"
+)
+
+// The hosts whose turn had not come haven't failed, so a retry of the failed ones would leave them out.
+func TestInterruptedBootstrapIsRepeatedWithAllHosts(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	var out strings.Builder
+	cmd, f := &cobra.Command{}, &bootstrapFlags{reset: true}
+	cmd.SetContext(ctx)
+	cmd.SetErr(&out)
+	require.NoError(t, f.writeFailed(cmd, "hosts.txt", &bootstrap.Result{Failed: []*bootstrap.Host{{Line: "n4"}}}))
+	require.Contains(t, out.String(), "run the same command again")
+	require.NoFileExists(t, failedFile)
+}
