@@ -53,6 +53,29 @@ stack("shop", services = [db])`
 	f.doctor("n1").Healed()
 }
 
+// A host that left by force can't come back as the node that it was. The advice leads to a new node with its data.
+func TestRejoinAfterForcedLeave(t *testing.T) {
+	f := newFleet(t)
+	f.init("n1")
+	token := f.token("n1", "worker")
+	f.join("n2", "n1", token)
+	f.up("n1", "n1", "n2")
+	f.runDatabase("n2")
+	f.hasStarted(1)
+	const advice = "under another name"
+	e2e.Says(t, f.on("n2", "cluster", "leave", "--force"), "volumes stay", advice)
+	f.eventually("it is down", func() bool { return strings.Contains(f.on("n1", "node", "ls"), " down ") })
+	f.doctor("n1").Finds(advice)
+	f.refused("n1", advice, "node", "rm", "n2")
+	join := []string{"join", "--advertise", f.address["n2"], "--token", token, f.address["n1"], "--name"}
+	f.refused("n2", "name= in an inventory", append(join, "n2")...)
+	f.on("n2", append(join, "again")...)
+	f.on("n1", "node", "label", "again", "data=yes")
+	f.hasStarted(2)
+	f.on("n1", "node", "rm", "n2")
+	f.doctor("n1").Healed()
+}
+
 // runDatabase runs a service on a node, which notes each of its starts in its volume.
 func (f *fleet) runDatabase(node string) {
 	f.Helper()

@@ -45,14 +45,13 @@ func HoldsVolumes(v state.View, node string) error {
 		}
 	}
 	if n.GetStatus() != api.NodeUp && saved != nil {
-		return holds(n, all, fmt.Sprintf("bring the node back or, if it is gone for good, run "+
+		return holds(n, all, fmt.Sprintf("bring the node back; "+rejoinAdvice+"; if it is gone for good, run "+
 			"`orch volume recover %s` first; --abandon-volumes lets the tasks start on empty volumes instead",
 			saved.Id))
 	}
 	if n.GetStatus() != api.NodeUp {
 		return holds(n, all, fmt.Sprintf("bring the node back, so that `orch node drain %s --volumes` can move it; "+
-			"if its host has left, join it under another --name, and it is recognized by its data; "+
-			"only if the data is lost, give it up with --abandon-volumes", n.GetName()))
+			rejoinAdvice+"; only if the data is lost, give it up with --abandon-volumes", n.GetName()))
 	}
 	var ways []string
 	if movable != nil {
@@ -80,3 +79,7 @@ func holds(n *api.Node, volumes []string, advice string) error {
 	return fmt.Errorf("node %q holds data that would be lost to the cluster: volume %s; %s",
 		n.GetName(), strings.Join(volumes, ", "), advice)
 }
+
+// rejoinAdvice says how to get at the volumes of a node that can't come back, because its host has left by force.
+const rejoinAdvice = "if its host has left the cluster, join it under another name and reapply its labels, and it " +
+	"is recognized by its data"
