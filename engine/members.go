@@ -37,14 +37,27 @@ func (e *Engine) enrollThrough(store enroll.Store) *enroll.Server {
 }
 
 // MayLeave implements clusterapi.Engines. It returns an error if the other engines would have no quorum
-// without a node. A new leader first waits a moment for their announcements.
+// without a node. A new leader first waits a moment for their announcements. If the node is the leader itself, it
+// hands over while it is still an engine, as the election may need its vote, and the error says to ask its successor.
 func (e *Engine) MayLeave(node string) (err error) {
 	_ = until(context.Background(), func() bool {
 		err = quorum.Removal(node, e.store.View().Nodes(), e.servers(), e.announcements.forQuorum(), time.Now())
 		return err == nil || !e.announcements.young()
 	})
+	if err == nil && node == e.id {
+		e.HandOver()
+		return errHandingOver{}
+	}
 	return err
 }
+
+// errHandingOver makes clients repeat their request.
+type errHandingOver struct{}
+
+func (errHandingOver) Error() string {
+	return "another engine has to become the leader first: try again"
+}
+func (errHandingOver) Again() bool { return true }
 
 // goneWithin is the time limit for removing an engine from raft's servers.
 const goneWithin = 10 * time.Second
@@ -60,7 +73,7 @@ func (e *Engine) gone(ctx context.Context, node string) error {
 // raft's servers without noticing: a leader contacts its servers far more often.
 const forgottenAfter = 5 * time.Second
 
-// Retire hands over the leadership of a demoted engine and returns once the engine has no vote any more,
+// Retire hands over the leadership of a demoted or removed engine and returns once the engine has no vote any more,
 // or when ctx ends. Until then the others may need its vote to commit its removal.
 func (e *Engine) Retire(ctx context.Context) {
 	e.HandOver()

@@ -84,7 +84,7 @@ func (s *Server) UpdateNode(
 		defer s.Enroll.Departing.Unlock()
 	}
 	if err := s.mayBecome(ctx, n, ca.Role(role)); err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+		return nil, enroll.Refusal(err)
 	}
 	set := &api.SetNode{Id: n.Id, Availability: m.Availability, Role: role, Labels: m.Labels, HostKey: m.HostKey}
 	audit.Describe(ctx, &api.AuditEntry{About: "node " + n.Name, Detail: describeChange(set)})
@@ -157,8 +157,7 @@ func (s *Server) DeleteNode(
 		s.Enroll.Departing.Lock()
 		defer s.Enroll.Departing.Unlock()
 		if err := s.Engines.MayLeave(n.Id); err != nil {
-			return nil, connect.NewError(connect.CodeFailedPrecondition,
-				fmt.Errorf("node %q can't be removed: %w", n.Name, err))
+			return nil, enroll.Refusal(fmt.Errorf("node %q can't be removed: %w", n.Name, err))
 		}
 	}
 	audit.Describe(ctx, &api.AuditEntry{About: "node " + n.Name})
@@ -219,7 +218,7 @@ func (s *Server) Admit(
 	m := r.Msg
 	if n := s.Store.View().Node(m.NodeId); n != nil {
 		if err := s.mayBecome(ctx, n, ca.Role(m.Role)); err != nil {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+			return nil, enroll.Refusal(err)
 		}
 	}
 	audit.Describe(ctx, &api.AuditEntry{Detail: roleName(m.Role)})

@@ -1,13 +1,21 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect"
+
 	"orch/cmd/e2e"
+	"orch/cmd/internal/socket"
+	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 )
 
 // A laptop retires the leader, which is the only engine that its context knew at first.
@@ -64,4 +72,32 @@ stack("leaving", services = [
 	f.on("n1", "node", "rm", "n2")
 	f.on("n1", "stack", "rm", "leaving")
 	f.doctor("n1").Healed()
+}
+
+// With one of four engines down, an election needs the old leader's vote. So it has to be over before the demotion,
+// which gives that host a worker's certificate, and before the removal, which stops it.
+func TestLeaderGoesWhileAnEngineIsDown(t *testing.T) {
+	f := newFleet(t)
+	f.three()
+	f.join("n4", "n1", f.token("n1", "engine"))
+	f.voters("n1", "n1", "n2", "n3", "n4")
+	leader := f.leader("n1")
+	rest := slices.DeleteFunc([]string{"n1", "n2", "n3", "n4"}, func(n string) bool { return n == leader })
+	f.kill(rest[0])
+	f.eventually("it is seen", func() bool { return f.engines(leader)[rest[0]] == "unreachable" })
+	h := socket.Client(func(ctx context.Context) (net.Conn, error) { return socket.Dial(ctx, f.home(leader)) })
+	once := apiconnect.NewClusterServiceClient(h, socket.URL) // doesn't retry
+	_, err := once.UpdateNode(t.Context(), connect.NewRequest(&api.UpdateNodeRequest{Node: leader, Role: "worker"}))
+	if connect.CodeOf(err) != connect.CodeUnavailable {
+		t.Fatalf("the leader must leave its demotion to its successor, but returned %v", err)
+	}
+	f.on(rest[1], "node", "demote", leader)
+	f.eventually("three engines are left", func() bool { return len(f.engines(rest[1])) == 3 })
+	f.on(rest[1], "node", "promote", leader)
+	alive := append(rest[1:], leader)
+	leader = f.leader(rest[1])
+	other := alive[(slices.Index(alive, leader)+1)%len(alive)]
+	f.on(other, "node", "rm", "--force", leader)
+	f.left(leader)
+	f.on(other, "node", "label", other, "quorum=yes")
 }

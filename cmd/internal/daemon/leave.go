@@ -65,7 +65,11 @@ func (d *Daemon) refused(reason string) {
 		if !d.startLeaving() {
 			return // it is leaving already
 		}
-		go func() { _ = d.depart() }() // ends when the tasks have stopped, and logs its error
+		go func() { // both steps have a time limit
+			defer d.finish()
+			_ = d.evict() // logs its error
+			d.retire(context.Background())
+		}()
 	}
 }
 
@@ -83,6 +87,10 @@ func (d *Daemon) startLeaving() bool {
 // depart stops this host's tasks, and then ends Run, even if some don't stop: the agent has no way back.
 func (d *Daemon) depart() error {
 	defer d.finish()
+	return d.evict()
+}
+
+func (d *Daemon) evict() error {
 	d.mu.Lock()
 	a := d.agent
 	d.mu.Unlock()

@@ -149,7 +149,7 @@ func (d *Daemon) serveEngine(ctx context.Context, cfg engine.Config) error {
 	return err
 }
 
-// retireTimeout bounds how long a demoted engine keeps running for the others,
+// retireTimeout bounds how long a demoted or removed engine keeps running for the others,
 // which may need its vote to remove it.
 const retireTimeout = 30 * time.Second
 

@@ -190,7 +190,7 @@ func (d *Server) remove(ctx context.Context, r *api.RemoveNode) error {
 	d.Departing.Lock()
 	defer d.Departing.Unlock()
 	if err := d.MayLeave(r.Id); err != nil {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("this node can't leave: %w", err))
+		return Refusal(fmt.Errorf("this node can't leave: %w", err))
 	}
 	if r.AbandonVolumes {
 		audit.Describe(ctx, &api.AuditEntry{Detail: "abandoning its volumes"})

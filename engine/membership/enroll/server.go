@@ -192,11 +192,23 @@ func (d *Server) propose(ctx context.Context, c *api.Command) error {
 // has the reason that makes clients retry.
 func Unavailable(err error) error {
 	out := connect.NewError(connect.CodeUnavailable, err)
-	var a interface{ Again() bool }
-	if errors.As(err, &a) && a.Again() {
+	if isAgain(err) {
 		out.Meta().Set(api.ReasonHeader, api.ReasonAgain)
 	}
 	return out
+}
+
+// Refusal returns the error for a change of the engines that isn't possible, or not on this leader.
+func Refusal(err error) error {
+	if isAgain(err) {
+		return Unavailable(err)
+	}
+	return connect.NewError(connect.CodeFailedPrecondition, err)
+}
+
+func isAgain(err error) bool {
+	var a interface{ Again() bool }
+	return errors.As(err, &a) && a.Again()
 }
 
 // Operator returns an operator's credentials with a certificate for the key of a request.
