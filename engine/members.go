@@ -51,7 +51,7 @@ func (e *Engine) MayLeave(node string) (err error) {
 	return err
 }
 
-// errHandingOver makes clients repeat their request.
+// errHandingOver has the request repeated.
 type errHandingOver struct{}
 
 func (errHandingOver) Error() string {

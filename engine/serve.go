@@ -85,6 +85,12 @@ func (e *Engine) handlers() {
 	all.Handle("GET "+access.Metrics, e.checked(exporter))
 	all.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	all.HandleFunc("GET /readyz", e.serveReadiness)
+	for _, procedure := range []string{ // see MayLeave
+		apiconnect.ClusterServiceUpdateNodeProcedure, apiconnect.ClusterServiceDeleteNodeProcedure,
+		apiconnect.ClusterServiceAdmitProcedure,
+	} {
+		all.Handle(procedure, leaderproxy.Repeating(anywhere))
+	}
 	all.Handle("/", anywhere)
 	e.services = all
 	e.server = &http.Server{

@@ -100,7 +100,7 @@ func TestQuorumLost(t *testing.T) {
 			t.Errorf("orch %s doesn't say that its answer may be old:\n%s", read, out)
 		}
 	}
-	f.refused("n1", "the cluster has 3 engines and can change nothing until 2 of them reach each other; tasks run on",
+	f.refused("n1", "3 engines but no quorum, and can change nothing until 2 of them reach each other; tasks run on",
 		"node", "label", "n1", "x=y")
 	if n := len(e2e.Processes(f.word)); n != 3 {
 		t.Errorf("%d tasks run", n)

@@ -85,19 +85,24 @@ func TestLeaderGoesWhileAnEngineIsDown(t *testing.T) {
 	rest := slices.DeleteFunc([]string{"n1", "n2", "n3", "n4"}, func(n string) bool { return n == leader })
 	f.kill(rest[0])
 	f.eventually("it is seen", func() bool { return f.engines(leader)[rest[0]] == "unreachable" })
-	h := socket.Client(func(ctx context.Context) (net.Conn, error) { return socket.Dial(ctx, f.home(leader)) })
-	once := apiconnect.NewClusterServiceClient(h, socket.URL) // doesn't retry
-	_, err := once.UpdateNode(t.Context(), connect.NewRequest(&api.UpdateNodeRequest{Node: leader, Role: "worker"}))
-	if connect.CodeOf(err) != connect.CodeUnavailable {
-		t.Fatalf("the leader must leave its demotion to its successor, but returned %v", err)
+	once := func(at string, options ...connect.ClientOption) apiconnect.ClusterServiceClient { // it doesn't retry
+		h := socket.Client(func(ctx context.Context) (net.Conn, error) { return socket.Dial(ctx, f.home(at)) })
+		return apiconnect.NewClusterServiceClient(h, socket.URL, options...)
 	}
-	f.on(rest[1], "node", "demote", leader)
+	demotion := connect.NewRequest(&api.UpdateNodeRequest{Node: leader, Role: "worker"})
+	_, err := once(leader).UpdateNode(t.Context(), demotion)
+	e2e.Must(t, err)
+	if f.leader(rest[1]) == leader {
+		t.Fatal("the leader must leave its demotion to its successor")
+	}
 	f.eventually("three engines are left", func() bool { return len(f.engines(rest[1])) == 3 })
 	f.on(rest[1], "node", "promote", leader)
 	alive := append(rest[1:], leader)
 	leader = f.leader(rest[1])
 	other := alive[(slices.Index(alive, leader)+1)%len(alive)]
-	f.on(other, "node", "rm", "--force", leader)
+	removal := connect.NewRequest(&api.DeleteNodeRequest{Node: leader, Force: true})
+	_, err = once(other, connect.WithGRPC()).DeleteNode(t.Context(), removal)
+	e2e.Must(t, err)
 	f.left(leader)
 	f.on(other, "node", "label", other, "quorum=yes")
 }

@@ -54,7 +54,7 @@ func Upgrade(ctx context.Context, o Options) (*Result, error) {
 	if err := r.awaitLeader(ctx, electionTimeout); err != nil {
 		if slices.ContainsFunc(r.all, func(s *HostState) bool { return s.isEngine(r.id) && s.isLockedOut() }) {
 			return nil, errors.New("nothing was upgraded: the engines' certificates have expired, and their version " +
-				"of orch can't elect a leader with those\n  `orch bootstrap` with this inventory upgrades them together")
+				"of orch can't elect a leader with those\n  `orch bootstrap` with these hosts upgrades them together")
 		}
 		return nil, cmp.Or(ctx.Err(), fmt.Errorf("nothing was upgraded: %w", r.noQuorum(err)))
 	}
