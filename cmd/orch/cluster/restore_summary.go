@@ -15,7 +15,6 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
-	"orch/internal/restic"
 )
 
 const rehearsalNote = "This is a rehearsal: it writes to no target, orders no certificate, sends no webhook and " +
@@ -86,12 +85,8 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 		case r.failures[v.Row.Key()] != "":
 			result.Problem = r.failures[v.Row.Key()]
 		case op.GetReason() != "":
-			result.Problem = "its recovery failed: " + op.Reason
-			has := func(e error) bool { return strings.Contains(op.Reason, e.Error()) }
-			if has(restic.ErrDamaged) && !has(restic.ErrIndex) {
-				result.Problem += fmt.Sprintf("; `orch backup ls %s` lists older backups for "+
-					"`orch volume recover %[1]s --backup ID`", v.Id)
-			}
+			result.Problem = fmt.Sprintf("its recovery failed: %s; if that backup is at fault, `orch backup ls %s` "+
+				"lists older ones for `orch volume recover %[2]s --backup ID`", op.Reason, v.Id)
 		default:
 			result.Problem = fmt.Sprintf("%s; `orch volume recover %s` restores its backup", v.Problem, v.Id)
 		}
