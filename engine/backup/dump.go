@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -30,8 +31,9 @@ func (p *pass) scheduleLoad(t *track) {
 	if !due.IsZero() && (last.Failures+1 >= quickLoads || last.Outcome == api.OutcomeCancelled) {
 		due = last.EndedAt.AsTime().Add(day)
 	}
-	// A release may have been the repair, even if it came while that run was in progress.
-	if at := t.release.GetCreatedAt().AsTime(); at.After(last.GetCreatedAt().AsTime()) {
+	// A release may have been the repair, even if it came while that run was in progress. Its services may only have
+	// changed by its end.
+	if at := cmp.Or(t.release.GetEndedAt(), t.release.GetCreatedAt()).AsTime(); at.After(last.GetCreatedAt().AsTime()) {
 		due = earlier(due, at)
 	}
 	if !p.reached(due) {

@@ -8,6 +8,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/backup"
+	"orch/engine/simulate"
 )
 
 // dumping returns a world in which the load of a volume's first dump has just begun, and that dump.
@@ -50,4 +51,19 @@ func TestADumpThatWasNeverLoadedIsNotOK(t *testing.T) {
 	w.TargetFault("offsite", "")
 	w.pass(5 * time.Minute)
 	require.Equal(t, api.BackupOK, w.status().State)
+}
+
+// The load that starts with a release may still get the service as it was before.
+func TestADumpIsLoadedAgainOnceAReleaseHasEnded(t *testing.T) {
+	w, _ := dumping(t)
+	w.TargetFault("offsite", "down")
+	w.pass(20 * time.Minute)
+	s, b := hourly()
+	b.Consistency, b.Dump, b.Restore = api.ConsistencyDump, []string{"dump"}, []string{"load"}
+	s.Services[0].Task.Image = "repaired"
+	s.Services[0].Update = &api.RolloutPolicy{Order: api.OrderStopFirst, Monitor: simulate.Duration(time.Minute)}
+	w.run(s)
+	ended := w.view().Release("app", 2).EndedAt
+	require.NotNil(t, ended)
+	require.False(t, w.view().BackupRunsOf(data)[0].CreatedAt.AsTime().Before(ended.AsTime()))
 }
