@@ -77,6 +77,7 @@ type InfoResponse struct {
 	// How long changes have been waiting at the leader without any commit; unset if none waits.
 	CommitStall   *durationpb.Duration `protobuf:"bytes,12,opt,name=commit_stall,json=commitStall,proto3" json:"commit_stall,omitempty"`
 	ClockDoubt    string               `protobuf:"bytes,13,opt,name=clock_doubt,json=clockDoubt,proto3" json:"clock_doubt,omitempty"` // why this engine doubts its clock, so that nothing expires; empty: it doesn't
+	Stacks        []string             `protobuf:"bytes,14,rep,name=stacks,proto3" json:"stacks,omitempty"`                           // patterns of the stacks that the caller is limited to; none: it isn't limited
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,6 +201,13 @@ func (x *InfoResponse) GetClockDoubt() string {
 		return x.ClockDoubt
 	}
 	return ""
+}
+
+func (x *InfoResponse) GetStacks() []string {
+	if x != nil {
+		return x.Stacks
+	}
+	return nil
 }
 
 // EngineStatus is the status of an engine: a raft voter or one that will become one.
@@ -3878,14 +3886,17 @@ func (x *InspectServiceRequest) GetService() string {
 }
 
 type InspectServiceResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Service       *Service               `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	Status        *ServiceStatus         `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
-	Slots         []*Slot                `protobuf:"bytes,3,rep,name=slots,proto3" json:"slots,omitempty"`
-	Tasks         []*Task                `protobuf:"bytes,4,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	Rollouts      []*Rollout             `protobuf:"bytes,5,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Service  *Service               `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Status   *ServiceStatus         `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	Slots    []*Slot                `protobuf:"bytes,3,rep,name=slots,proto3" json:"slots,omitempty"`
+	Tasks    []*Task                `protobuf:"bytes,4,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Rollouts []*Rollout             `protobuf:"bytes,5,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
+	// These two are only set for a caller who is limited to stacks, and say where it lacks a grant in one of them.
+	DeployRefusal  string   `protobuf:"bytes,6,opt,name=deploy_refusal,json=deployRefusal,proto3" json:"deploy_refusal,omitempty"`    // why it may not scale or restart the service; empty: it may
+	ClosedVersions []string `protobuf:"bytes,7,rep,name=closed_versions,json=closedVersions,proto3" json:"closed_versions,omitempty"` // it may not run commands in the tasks of these versions
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *InspectServiceResponse) Reset() {
@@ -3949,6 +3960,20 @@ func (x *InspectServiceResponse) GetTasks() []*Task {
 func (x *InspectServiceResponse) GetRollouts() []*Rollout {
 	if x != nil {
 		return x.Rollouts
+	}
+	return nil
+}
+
+func (x *InspectServiceResponse) GetDeployRefusal() string {
+	if x != nil {
+		return x.DeployRefusal
+	}
+	return ""
+}
+
+func (x *InspectServiceResponse) GetClosedVersions() []string {
+	if x != nil {
+		return x.ClosedVersions
 	}
 	return nil
 }
@@ -10685,7 +10710,7 @@ var File_engine_api_cluster_proto protoreflect.FileDescriptor
 const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
-	"\vInfoRequest\"\xb0\x03\n" +
+	"\vInfoRequest\"\xc8\x03\n" +
 	"\fInfoResponse\x12*\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterR\acluster\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x18\n" +
@@ -10701,7 +10726,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04role\x18\v \x01(\tR\x04role\x12B\n" +
 	"\fcommit_stall\x18\f \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\vcommitStall\x12\x1f\n" +
 	"\vclock_doubt\x18\r \x01(\tR\n" +
-	"clockDoubt\"\x81\x02\n" +
+	"clockDoubt\x12\x16\n" +
+	"\x06stacks\x18\x0e \x03(\tR\x06stacks\"\x81\x02\n" +
 	"\fEngineStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -11027,13 +11053,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06target\x18\x04 \x01(\tR\x06target\x12<\n" +
 	"\x0fbackup_progress\x18\x05 \x03(\v2\x13.orch.v1.BackupWorkR\x0ebackupProgress\"1\n" +
 	"\x15InspectServiceRequest\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\"\xec\x01\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\"\xbc\x02\n" +
 	"\x16InspectServiceResponse\x12*\n" +
 	"\aservice\x18\x01 \x01(\v2\x10.orch.v1.ServiceR\aservice\x12.\n" +
 	"\x06status\x18\x02 \x01(\v2\x16.orch.v1.ServiceStatusR\x06status\x12#\n" +
 	"\x05slots\x18\x03 \x03(\v2\r.orch.v1.SlotR\x05slots\x12#\n" +
 	"\x05tasks\x18\x04 \x03(\v2\r.orch.v1.TaskR\x05tasks\x12,\n" +
-	"\brollouts\x18\x05 \x03(\v2\x10.orch.v1.RolloutR\brollouts\"S\n" +
+	"\brollouts\x18\x05 \x03(\v2\x10.orch.v1.RolloutR\brollouts\x12%\n" +
+	"\x0edeploy_refusal\x18\x06 \x01(\tR\rdeployRefusal\x12'\n" +
+	"\x0fclosed_versions\x18\a \x03(\tR\x0eclosedVersions\"S\n" +
 	"\x0fSetStackRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x14\n" +
