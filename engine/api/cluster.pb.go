@@ -1357,19 +1357,23 @@ func (x *WatchStackRequest) GetRelease() uint64 {
 
 // StackStatus is a stack's status as `orch run` shows it.
 type StackStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
-	Release       uint64                 `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"`
-	Converged     bool                   `protobuf:"varint,3,opt,name=converged,proto3" json:"converged,omitempty"`
-	Failed        bool                   `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"` // it can't converge without an operator's help
-	Services      []*ServiceStatus       `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"`
-	Stopped       bool                   `protobuf:"varint,6,opt,name=stopped,proto3" json:"stopped,omitempty"`
-	Removed       bool                   `protobuf:"varint,7,opt,name=removed,proto3" json:"removed,omitempty"`
-	Outcome       string                 `protobuf:"bytes,8,opt,name=outcome,proto3" json:"outcome,omitempty"` // of the release; empty while it is in progress
-	Reason        string                 `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
-	Phase         string                 `protobuf:"bytes,10,opt,name=phase,proto3" json:"phase,omitempty"`
-	Unowned       []*Volume              `protobuf:"bytes,11,rep,name=unowned,proto3" json:"unowned,omitempty"`                      // only from WatchStack: volumes whose adoption tasks wait for
-	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // as in Stack
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Stack     string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
+	Release   uint64                 `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"`
+	Converged bool                   `protobuf:"varint,3,opt,name=converged,proto3" json:"converged,omitempty"`
+	Failed    bool                   `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"` // it can't converge without an operator's help
+	Services  []*ServiceStatus       `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"`
+	Stopped   bool                   `protobuf:"varint,6,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	Removed   bool                   `protobuf:"varint,7,opt,name=removed,proto3" json:"removed,omitempty"`
+	Outcome   string                 `protobuf:"bytes,8,opt,name=outcome,proto3" json:"outcome,omitempty"` // of the release; empty while it is in progress
+	Reason    string                 `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
+	Phase     string                 `protobuf:"bytes,10,opt,name=phase,proto3" json:"phase,omitempty"`
+	Unowned   []*Volume              `protobuf:"bytes,11,rep,name=unowned,proto3" json:"unowned,omitempty"`                      // only from WatchStack: volumes whose adoption tasks wait for
+	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // as in Stack
+	// The next three are set if the newest release was rolled back, has failed or is paused.
+	StableRelease uint64   `protobuf:"varint,13,opt,name=stable_release,json=stableRelease,proto3" json:"stable_release,omitempty"` // the last one that succeeded; 0: none
+	Ahead         []string `protobuf:"bytes,14,rep,name=ahead,proto3" json:"ahead,omitempty"`                                       // names of the services that have a newer version than stable_release declares
+	FailedLog     string   `protobuf:"bytes,15,opt,name=failed_log,json=failedLog,proto3" json:"failed_log,omitempty"`              // id of the task, or else the service, whose log may explain the failure
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1486,6 +1490,27 @@ func (x *StackStatus) GetExpiresAt() *timestamppb.Timestamp {
 		return x.ExpiresAt
 	}
 	return nil
+}
+
+func (x *StackStatus) GetStableRelease() uint64 {
+	if x != nil {
+		return x.StableRelease
+	}
+	return 0
+}
+
+func (x *StackStatus) GetAhead() []string {
+	if x != nil {
+		return x.Ahead
+	}
+	return nil
+}
+
+func (x *StackStatus) GetFailedLog() string {
+	if x != nil {
+		return x.FailedLog
+	}
+	return ""
 }
 
 type ServiceStatus struct {
@@ -10836,7 +10861,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bprevious\x18\x05 \x01(\tR\bprevious\"C\n" +
 	"\x11WatchStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
-	"\arelease\x18\x02 \x01(\x04R\arelease\"\x89\x03\n" +
+	"\arelease\x18\x02 \x01(\x04R\arelease\"\xe5\x03\n" +
 	"\vStackStatus\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1c\n" +
@@ -10851,7 +10876,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	" \x01(\tR\x05phase\x12)\n" +
 	"\aunowned\x18\v \x03(\v2\x0f.orch.v1.VolumeR\aunowned\x129\n" +
 	"\n" +
-	"expires_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\"\xbb\a\n" +
+	"expires_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12%\n" +
+	"\x0estable_release\x18\r \x01(\x04R\rstableRelease\x12\x14\n" +
+	"\x05ahead\x18\x0e \x03(\tR\x05ahead\x12\x1d\n" +
+	"\n" +
+	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\xbb\a\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +

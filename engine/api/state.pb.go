@@ -4089,8 +4089,10 @@ type Op struct {
 	// traffic: percentage of the requests of which the new version gets copies.
 	Mirror int32 `protobuf:"varint,30,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	// traffic: methods of the mirrored requests; empty: those that change nothing.
-	Methods       []string `protobuf:"bytes,31,rep,name=methods,proto3" json:"methods,omitempty"`
-	ReasonPhrase  *Phrase  `protobuf:"bytes,32,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
+	Methods      []string `protobuf:"bytes,31,rep,name=methods,proto3" json:"methods,omitempty"`
+	ReasonPhrase *Phrase  `protobuf:"bytes,32,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
+	// wait_healthy: id of the task in the first of the failed slots, if it was started. Its log outlives its row.
+	FailedTask    string `protobuf:"bytes,33,opt,name=failed_task,json=failedTask,proto3" json:"failed_task,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4347,6 +4349,13 @@ func (x *Op) GetReasonPhrase() *Phrase {
 		return x.ReasonPhrase
 	}
 	return nil
+}
+
+func (x *Op) GetFailedTask() string {
+	if x != nil {
+		return x.FailedTask
+	}
+	return ""
 }
 
 // Sample is the result of one probe.
@@ -6371,7 +6380,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"apiVersion\x12%\n" +
 	"\vparams_json\x18\x14 \x01(\tB\x04\x88\xb5\x18\x02R\n" +
 	"paramsJson\x12:\n" +
-	"\rreason_phrase\x18\x15 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\xf1\b\n" +
+	"\rreason_phrase\x18\x15 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x9c\t\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
@@ -6407,7 +6416,9 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06during\x18\x1d \x01(\tB\b\x88\xb5\x18\x05\x90\xb5\x18\x01R\x06during\x12 \n" +
 	"\x06mirror\x18\x1e \x01(\x05B\b\x88\xb5\x18\x05\x90\xb5\x18\x01R\x06mirror\x12\"\n" +
 	"\amethods\x18\x1f \x03(\tB\b\x88\xb5\x18\x05\x90\xb5\x18\x01R\amethods\x12:\n" +
-	"\rreason_phrase\x18  \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x1a9\n" +
+	"\rreason_phrase\x18  \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12)\n" +
+	"\vfailed_task\x18! \x01(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\n" +
+	"failedTask\x1a9\n" +
 	"\vPlacesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
