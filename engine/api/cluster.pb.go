@@ -449,7 +449,9 @@ type Plan struct {
 	Broken        []string               `protobuf:"bytes,13,rep,name=broken,proto3" json:"broken,omitempty"`   // what services of other stacks would lack: refused without force
 	Volumes       []*PlannedVolume       `protobuf:"bytes,14,rep,name=volumes,proto3" json:"volumes,omitempty"` // the copies that exist of the stack's volumes and folders
 	Builds        []*PlannedBuild        `protobuf:"bytes,15,rep,name=builds,proto3" json:"builds,omitempty"`
-	Reaches       []*Reach               `protobuf:"bytes,16,rep,name=reaches,proto3" json:"reaches,omitempty"` // of the services that are new or changed
+	Reaches       []*Reach               `protobuf:"bytes,16,rep,name=reaches,proto3" json:"reaches,omitempty"`                         // of the services that are new or changed
+	Source        *Source                `protobuf:"bytes,17,opt,name=source,proto3" json:"source,omitempty"`                           // the client fills it in; not part of `hash`
+	BaseSource    *Source                `protobuf:"bytes,18,opt,name=base_source,json=baseSource,proto3" json:"base_source,omitempty"` // what the stack runs now; not part of `hash`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -592,6 +594,20 @@ func (x *Plan) GetBuilds() []*PlannedBuild {
 func (x *Plan) GetReaches() []*Reach {
 	if x != nil {
 		return x.Reaches
+	}
+	return nil
+}
+
+func (x *Plan) GetSource() *Source {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *Plan) GetBaseSource() *Source {
+	if x != nil {
+		return x.BaseSource
 	}
 	return nil
 }
@@ -960,6 +976,7 @@ type ApplyRequest struct {
 	Replace       bool           `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"` // even if the stack was deployed from a file with another name
 	Secrets       []*GivenSecret `protobuf:"bytes,11,rep,name=secrets,proto3" json:"secrets,omitempty"`  // of those with a source; without one, a secret keeps its value
 	Builds        []*BuiltImages `protobuf:"bytes,12,rep,name=builds,proto3" json:"builds,omitempty"`    // one for each build of the playbook
+	Source        *Source        `protobuf:"bytes,13,opt,name=source,proto3" json:"source,omitempty"`    // long texts are truncated
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1078,6 +1095,13 @@ func (x *ApplyRequest) GetBuilds() []*BuiltImages {
 	return nil
 }
 
+func (x *ApplyRequest) GetSource() *Source {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
 type ApplyResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
@@ -1094,6 +1118,7 @@ type ApplyResponse struct {
 	Volumes       []*PlannedVolume       `protobuf:"bytes,12,rep,name=volumes,proto3" json:"volumes,omitempty"`                      // as in Plan
 	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // as in Stack
 	Snapshots     []*Volume              `protobuf:"bytes,14,rep,name=snapshots,proto3" json:"snapshots,omitempty"`                  // of a rollback: those that it takes the data back to, or could with `data`
+	Source        *Source                `protobuf:"bytes,15,opt,name=source,proto3" json:"source,omitempty"`                        // what the new release records, or would; unset if nothing changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1222,6 +1247,13 @@ func (x *ApplyResponse) GetExpiresAt() *timestamppb.Timestamp {
 func (x *ApplyResponse) GetSnapshots() []*Volume {
 	if x != nil {
 		return x.Snapshots
+	}
+	return nil
+}
+
+func (x *ApplyResponse) GetSource() *Source {
+	if x != nil {
+		return x.Source
 	}
 	return nil
 }
@@ -5062,8 +5094,10 @@ type RolloutStatus struct {
 	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	Until         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"` // unset: no time limit
 	Slots         []*SlotStatus          `protobuf:"bytes,7,rep,name=slots,proto3" json:"slots,omitempty"`
-	Signals       []*Signal              `protobuf:"bytes,8,rep,name=signals,proto3" json:"signals,omitempty"` // that an operator can send now
-	Traffic       *TrafficSplit          `protobuf:"bytes,9,opt,name=traffic,proto3" json:"traffic,omitempty"` // unset: the service has no rollout
+	Signals       []*Signal              `protobuf:"bytes,8,rep,name=signals,proto3" json:"signals,omitempty"`                          // that an operator can send now
+	Traffic       *TrafficSplit          `protobuf:"bytes,9,opt,name=traffic,proto3" json:"traffic,omitempty"`                          // unset: the service has no rollout
+	FromSource    *Source                `protobuf:"bytes,10,opt,name=from_source,json=fromSource,proto3" json:"from_source,omitempty"` // the old version's code; unset: unknown
+	ToSource      *Source                `protobuf:"bytes,11,opt,name=to_source,json=toSource,proto3" json:"to_source,omitempty"`       // the new version's
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5157,6 +5191,20 @@ func (x *RolloutStatus) GetSignals() []*Signal {
 func (x *RolloutStatus) GetTraffic() *TrafficSplit {
 	if x != nil {
 		return x.Traffic
+	}
+	return nil
+}
+
+func (x *RolloutStatus) GetFromSource() *Source {
+	if x != nil {
+		return x.FromSource
+	}
+	return nil
+}
+
+func (x *RolloutStatus) GetToSource() *Source {
+	if x != nil {
+		return x.ToSource
 	}
 	return nil
 }
@@ -6491,6 +6539,7 @@ type Event struct {
 	Release       uint64                 `protobuf:"varint,10,opt,name=release,proto3" json:"release,omitempty"` // of release.*
 	Webhook       string                 `protobuf:"bytes,11,opt,name=webhook,proto3" json:"webhook,omitempty"`  // of webhook.failed: the name of the one that missed an event
 	Volume        string                 `protobuf:"bytes,12,opt,name=volume,proto3" json:"volume,omitempty"`    // of volume.* and backup.*: its id
+	Source        *Source                `protobuf:"bytes,13,opt,name=source,proto3" json:"source,omitempty"`    // of release.*
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6607,6 +6656,13 @@ func (x *Event) GetVolume() string {
 		return x.Volume
 	}
 	return ""
+}
+
+func (x *Event) GetSource() *Source {
+	if x != nil {
+		return x.Source
+	}
+	return nil
 }
 
 type PutSecretRequest struct {
@@ -10770,7 +10826,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\asecrets\x18\x03 \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
 	"\x06builds\x18\x04 \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\"1\n" +
 	"\fPlanResponse\x12!\n" +
-	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xd5\x04\n" +
+	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xb0\x05\n" +
 	"\x04Plan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12!\n" +
 	"\fbase_release\x18\x02 \x01(\x04R\vbaseRelease\x12\x1b\n" +
@@ -10790,7 +10846,10 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06broken\x18\r \x03(\tR\x06broken\x120\n" +
 	"\avolumes\x18\x0e \x03(\v2\x16.orch.v1.PlannedVolumeR\avolumes\x12-\n" +
 	"\x06builds\x18\x0f \x03(\v2\x15.orch.v1.PlannedBuildR\x06builds\x12(\n" +
-	"\areaches\x18\x10 \x03(\v2\x0e.orch.v1.ReachR\areaches\"\x92\x01\n" +
+	"\areaches\x18\x10 \x03(\v2\x0e.orch.v1.ReachR\areaches\x12'\n" +
+	"\x06source\x18\x11 \x01(\v2\x0f.orch.v1.SourceR\x06source\x120\n" +
+	"\vbase_source\x18\x12 \x01(\v2\x0f.orch.v1.SourceR\n" +
+	"baseSource\"\x92\x01\n" +
 	"\fPlannedBuild\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -10820,7 +10879,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\breplaces\x18\x04 \x01(\tR\breplaces\x12\x19\n" +
 	"\bhold_why\x18\x05 \x01(\tR\aholdWhy\x12\x1f\n" +
 	"\vawaits_data\x18\x06 \x01(\bR\n" +
-	"awaitsData\"\xa1\x03\n" +
+	"awaitsData\"\xca\x03\n" +
 	"\fApplyRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
@@ -10835,7 +10894,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\areplace\x18\n" +
 	" \x01(\bR\areplace\x12.\n" +
 	"\asecrets\x18\v \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
-	"\x06builds\x18\f \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\"\xf9\x03\n" +
+	"\x06builds\x18\f \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\x12'\n" +
+	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\"\xa2\x04\n" +
 	"\rApplyResponse\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -10852,7 +10912,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\avolumes\x18\f \x03(\v2\x16.orch.v1.PlannedVolumeR\avolumes\x129\n" +
 	"\n" +
 	"expires_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12-\n" +
-	"\tsnapshots\x18\x0e \x03(\v2\x0f.orch.v1.VolumeR\tsnapshots\"\x8d\x01\n" +
+	"\tsnapshots\x18\x0e \x03(\v2\x0f.orch.v1.VolumeR\tsnapshots\x12'\n" +
+	"\x06source\x18\x0f \x01(\v2\x0f.orch.v1.SourceR\x06source\"\x8d\x01\n" +
 	"\rResolvedImage\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x1a\n" +
 	"\bresolved\x18\x02 \x01(\tR\bresolved\x12\x12\n" +
@@ -11158,7 +11219,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x11CancelJobResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\"/\n" +
 	"\x13WatchRolloutRequest\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\"\x93\x03\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\"\xf3\x03\n" +
 	"\rRolloutStatus\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12*\n" +
 	"\arollout\x18\x02 \x01(\v2\x10.orch.v1.RolloutR\arollout\x12.\n" +
@@ -11168,7 +11229,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x05until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12)\n" +
 	"\x05slots\x18\a \x03(\v2\x13.orch.v1.SlotStatusR\x05slots\x12)\n" +
 	"\asignals\x18\b \x03(\v2\x0f.orch.v1.SignalR\asignals\x125\n" +
-	"\atraffic\x18\t \x01(\v2\x15.orch.v1.TrafficSplitB\x04\x88\xb5\x18\vR\atraffic\"\xef\x01\n" +
+	"\atraffic\x18\t \x01(\v2\x15.orch.v1.TrafficSplitB\x04\x88\xb5\x18\vR\atraffic\x120\n" +
+	"\vfrom_source\x18\n" +
+	" \x01(\v2\x0f.orch.v1.SourceR\n" +
+	"fromSource\x12,\n" +
+	"\tto_source\x18\v \x01(\v2\x0f.orch.v1.SourceR\btoSource\"\xef\x01\n" +
 	"\fTrafficSplit\x12\x1e\n" +
 	"\asteered\x18\x01 \x01(\bB\x04\x88\xb5\x18\vR\asteered\x12%\n" +
 	"\vold_percent\x18\x02 \x01(\rB\x04\x88\xb5\x18\vR\n" +
@@ -11269,7 +11334,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aconfirm\x18\x03 \x01(\bR\aconfirm\"=\n" +
 	"\rEventsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
-	"\x06follow\x18\x02 \x01(\bR\x06follow\"\xb5\x02\n" +
+	"\x06follow\x18\x02 \x01(\bR\x06follow\"\xde\x02\n" +
 	"\x05Event\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x12\n" +
@@ -11283,7 +11348,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\arelease\x18\n" +
 	" \x01(\x04R\arelease\x12\x18\n" +
 	"\awebhook\x18\v \x01(\tR\awebhook\x12\x16\n" +
-	"\x06volume\x18\f \x01(\tR\x06volume\"V\n" +
+	"\x06volume\x18\f \x01(\tR\x06volume\x12'\n" +
+	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\"V\n" +
 	"\x10PutSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
@@ -11949,93 +12015,94 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*Change)(nil),                      // 192: orch.v1.Change
 	(*StackSpec)(nil),                   // 193: orch.v1.StackSpec
 	(*Reach)(nil),                       // 194: orch.v1.Reach
-	(*Image)(nil),                       // 195: orch.v1.Image
-	(*Op)(nil),                          // 196: orch.v1.Op
-	(*Volume)(nil),                      // 197: orch.v1.Volume
-	(*Rollout)(nil),                     // 198: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 199: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 200: orch.v1.AutoscaleSpec
-	(*Release)(nil),                     // 201: orch.v1.Release
-	(*Task)(nil),                        // 202: orch.v1.Task
-	(*SidecarStatus)(nil),               // 203: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 204: orch.v1.Node
-	(*Network)(nil),                     // 205: orch.v1.Network
-	(*Finding)(nil),                     // 206: orch.v1.Finding
-	(*Backup)(nil),                      // 207: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 208: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 209: orch.v1.BackupWork
-	(*Service)(nil),                     // 210: orch.v1.Service
-	(*Slot)(nil),                        // 211: orch.v1.Slot
-	(*Scale)(nil),                       // 212: orch.v1.Scale
-	(*Load)(nil),                        // 213: orch.v1.Load
-	(*LoadHistory)(nil),                 // 214: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 215: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 216: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 217: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 218: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 219: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 220: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 221: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 222: orch.v1.SecretRotation
-	(*Phrase)(nil),                      // 223: orch.v1.Phrase
-	(*Peer)(nil),                        // 224: orch.v1.Peer
-	(*LoginSettings)(nil),               // 225: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 226: orch.v1.Allowance
-	(*CiRule)(nil),                      // 227: orch.v1.CiRule
-	(*Operator)(nil),                    // 228: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 229: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 230: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 231: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 232: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 233: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 234: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 235: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 236: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 237: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 238: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 239: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 240: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 241: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 242: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 243: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 244: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 245: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 246: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 247: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 248: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 249: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 250: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 251: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 252: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 253: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 254: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 255: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 256: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 257: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 258: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 259: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 260: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 261: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 262: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 263: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 264: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 265: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 266: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 267: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 268: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 269: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 270: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 271: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 272: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 273: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 274: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 275: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 276: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 277: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 278: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 279: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 280: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 281: orch.v1.Membership
+	(*Source)(nil),                      // 195: orch.v1.Source
+	(*Image)(nil),                       // 196: orch.v1.Image
+	(*Op)(nil),                          // 197: orch.v1.Op
+	(*Volume)(nil),                      // 198: orch.v1.Volume
+	(*Rollout)(nil),                     // 199: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 200: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 201: orch.v1.AutoscaleSpec
+	(*Release)(nil),                     // 202: orch.v1.Release
+	(*Task)(nil),                        // 203: orch.v1.Task
+	(*SidecarStatus)(nil),               // 204: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 205: orch.v1.Node
+	(*Network)(nil),                     // 206: orch.v1.Network
+	(*Finding)(nil),                     // 207: orch.v1.Finding
+	(*Backup)(nil),                      // 208: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 209: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 210: orch.v1.BackupWork
+	(*Service)(nil),                     // 211: orch.v1.Service
+	(*Slot)(nil),                        // 212: orch.v1.Slot
+	(*Scale)(nil),                       // 213: orch.v1.Scale
+	(*Load)(nil),                        // 214: orch.v1.Load
+	(*LoadHistory)(nil),                 // 215: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 216: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 217: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 218: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 219: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 220: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 221: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 222: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 223: orch.v1.SecretRotation
+	(*Phrase)(nil),                      // 224: orch.v1.Phrase
+	(*Peer)(nil),                        // 225: orch.v1.Peer
+	(*LoginSettings)(nil),               // 226: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 227: orch.v1.Allowance
+	(*CiRule)(nil),                      // 228: orch.v1.CiRule
+	(*Operator)(nil),                    // 229: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 230: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 231: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 232: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 233: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 234: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 235: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 236: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 237: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 238: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 239: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 240: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 241: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 242: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 243: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 244: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 245: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 246: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 247: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 248: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 249: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 250: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 251: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 252: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 253: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 254: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 255: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 256: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 257: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 258: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 259: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 260: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 261: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 262: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 263: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 264: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 265: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 266: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 267: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 268: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 269: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 270: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 271: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 272: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 273: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 274: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 275: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 276: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 277: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 278: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 279: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 280: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 281: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 282: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
 	186, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
@@ -12054,371 +12121,378 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	7,   // 13: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	6,   // 14: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
 	194, // 15: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	195, // 16: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	196, // 17: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	187, // 18: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	189, // 19: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
-	12,  // 20: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	190, // 21: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	191, // 22: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	192, // 23: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
-	12,  // 24: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
-	7,   // 25: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	188, // 26: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	197, // 27: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	15,  // 28: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	197, // 29: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	188, // 30: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	198, // 31: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	199, // 32: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	188, // 33: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	188, // 34: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	188, // 35: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	173, // 36: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	200, // 37: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
-	14,  // 38: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	201, // 39: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	202, // 40: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	174, // 41: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	175, // 42: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	22,  // 43: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	188, // 44: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	188, // 45: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	203, // 46: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	14,  // 47: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	204, // 48: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	176, // 49: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	177, // 50: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	178, // 51: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	33,  // 52: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	205, // 53: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	34,  // 54: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	34,  // 55: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	206, // 56: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	39,  // 57: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	179, // 58: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	197, // 59: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	188, // 60: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	197, // 61: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	197, // 62: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	187, // 63: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	39,  // 64: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	188, // 65: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	45,  // 66: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	48,  // 67: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	207, // 68: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	188, // 69: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	197, // 70: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	208, // 71: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	209, // 72: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	210, // 73: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	15,  // 74: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	211, // 75: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	202, // 76: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	198, // 77: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	180, // 78: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	200, // 79: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	212, // 80: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	213, // 81: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	188, // 82: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	214, // 83: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	215, // 84: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	66,  // 85: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	216, // 86: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	217, // 87: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	217, // 88: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	188, // 89: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	217, // 90: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	198, // 91: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	15,  // 92: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	188, // 93: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	188, // 94: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	76,  // 95: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	77,  // 96: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	73,  // 97: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	196, // 98: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	187, // 99: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	188, // 100: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	218, // 101: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	9,   // 102: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	187, // 103: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	15,  // 104: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	83,  // 105: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	84,  // 106: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	202, // 107: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	181, // 108: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	85,  // 109: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	189, // 110: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	90,  // 111: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	219, // 112: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	188, // 113: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	220, // 114: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	188, // 115: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	221, // 116: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	11,  // 117: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	222, // 118: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	222, // 119: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	182, // 120: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	204, // 121: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	202, // 122: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 123: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	183, // 124: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	204, // 125: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	116, // 126: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	184, // 127: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	223, // 128: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	187, // 129: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	224, // 130: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	188, // 131: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	185, // 132: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	187, // 133: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	224, // 134: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	225, // 135: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	225, // 136: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	224, // 137: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	187, // 138: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	226, // 139: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	227, // 140: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	227, // 141: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	228, // 142: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	150, // 143: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	229, // 144: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	151, // 145: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	230, // 146: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	188, // 147: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	188, // 148: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	188, // 149: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	231, // 150: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	232, // 151: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	233, // 152: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	234, // 153: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	235, // 154: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	236, // 155: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	237, // 156: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	238, // 157: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 158: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 159: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	10,  // 160: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	239, // 161: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	240, // 162: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	241, // 163: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	242, // 164: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	243, // 165: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	244, // 166: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	245, // 167: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	246, // 168: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	247, // 169: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	248, // 170: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	13,  // 171: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	16,  // 172: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	18,  // 173: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	20,  // 174: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	23,  // 175: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	25,  // 176: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	27,  // 177: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	29,  // 178: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	31,  // 179: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	35,  // 180: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	37,  // 181: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	40,  // 182: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	42,  // 183: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	42,  // 184: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	42,  // 185: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	42,  // 186: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	44,  // 187: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	44,  // 188: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	42,  // 189: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	42,  // 190: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	49,  // 191: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	46,  // 192: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	46,  // 193: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	249, // 194: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	250, // 195: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	251, // 196: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	252, // 197: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	253, // 198: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	254, // 199: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	255, // 200: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	256, // 201: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	257, // 202: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	51,  // 203: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	81,  // 204: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	86,  // 205: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	88,  // 206: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	53,  // 207: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	55,  // 208: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	56,  // 209: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	57,  // 210: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	91,  // 211: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	59,  // 212: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	60,  // 213: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	61,  // 214: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	62,  // 215: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	64,  // 216: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	67,  // 217: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	69,  // 218: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	71,  // 219: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	74,  // 220: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	78,  // 221: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	92,  // 222: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	258, // 223: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	259, // 224: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	94,  // 225: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	96,  // 226: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	100, // 227: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	98,  // 228: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	102, // 229: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	104, // 230: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	106, // 231: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	148, // 232: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	152, // 233: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	154, // 234: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	156, // 235: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	158, // 236: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	160, // 237: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	162, // 238: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	164, // 239: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	168, // 240: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	170, // 241: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	166, // 242: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	108, // 243: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	110, // 244: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	79,  // 245: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	112, // 246: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	114, // 247: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	117, // 248: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	119, // 249: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	120, // 250: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	122, // 251: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	124, // 252: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	126, // 253: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	142, // 254: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	144, // 255: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	132, // 256: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	127, // 257: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	128, // 258: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	130, // 259: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	134, // 260: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	135, // 261: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	137, // 262: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	138, // 263: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	140, // 264: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	171, // 265: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	146, // 266: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 267: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 268: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	11,  // 269: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	260, // 270: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	261, // 271: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	262, // 272: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	263, // 273: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	264, // 274: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	265, // 275: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	266, // 276: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	267, // 277: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	268, // 278: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	269, // 279: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	14,  // 280: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	17,  // 281: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	19,  // 282: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	21,  // 283: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	24,  // 284: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	26,  // 285: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	28,  // 286: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	30,  // 287: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	32,  // 288: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	36,  // 289: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	38,  // 290: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	41,  // 291: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	43,  // 292: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	43,  // 293: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	43,  // 294: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	43,  // 295: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	45,  // 296: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	45,  // 297: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	45,  // 298: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	43,  // 299: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	50,  // 300: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	47,  // 301: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	47,  // 302: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	270, // 303: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	271, // 304: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	272, // 305: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	273, // 306: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	274, // 307: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	275, // 308: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	276, // 309: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	277, // 310: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	278, // 311: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	52,  // 312: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	82,  // 313: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	87,  // 314: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	89,  // 315: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	54,  // 316: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	11,  // 317: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	11,  // 318: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	58,  // 319: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	11,  // 320: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	11,  // 321: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	11,  // 322: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	11,  // 323: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	63,  // 324: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	65,  // 325: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	68,  // 326: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	70,  // 327: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	72,  // 328: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	75,  // 329: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	279, // 330: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	93,  // 331: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	258, // 332: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	280, // 333: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	95,  // 334: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	97,  // 335: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	101, // 336: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	99,  // 337: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	103, // 338: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	105, // 339: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	107, // 340: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	149, // 341: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	153, // 342: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	155, // 343: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	157, // 344: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	159, // 345: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	161, // 346: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	163, // 347: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	165, // 348: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	169, // 349: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	169, // 350: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	167, // 351: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	109, // 352: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	111, // 353: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	80,  // 354: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	113, // 355: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	115, // 356: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	118, // 357: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	281, // 358: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	121, // 359: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	123, // 360: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	125, // 361: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	133, // 362: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	143, // 363: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	145, // 364: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	133, // 365: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	133, // 366: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	129, // 367: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	131, // 368: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	226, // 369: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	136, // 370: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	227, // 371: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	139, // 372: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	141, // 373: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	172, // 374: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	147, // 375: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	267, // [267:376] is the sub-list for method output_type
-	158, // [158:267] is the sub-list for method input_type
-	158, // [158:158] is the sub-list for extension type_name
-	158, // [158:158] is the sub-list for extension extendee
-	0,   // [0:158] is the sub-list for field type_name
+	195, // 16: orch.v1.Plan.source:type_name -> orch.v1.Source
+	195, // 17: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	196, // 18: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	197, // 19: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	187, // 20: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	189, // 21: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	12,  // 22: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
+	190, // 23: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	191, // 24: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	195, // 25: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	192, // 26: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	12,  // 27: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
+	7,   // 28: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
+	188, // 29: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	198, // 30: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	195, // 31: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	15,  // 32: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
+	198, // 33: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	188, // 34: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	199, // 35: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	200, // 36: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	188, // 37: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	188, // 38: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	188, // 39: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	173, // 40: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	201, // 41: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	14,  // 42: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	202, // 43: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	203, // 44: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	174, // 45: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	175, // 46: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	22,  // 47: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	188, // 48: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	188, // 49: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	204, // 50: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	14,  // 51: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	205, // 52: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	176, // 53: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	177, // 54: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	178, // 55: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	33,  // 56: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	206, // 57: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	34,  // 58: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	34,  // 59: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	207, // 60: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	39,  // 61: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	179, // 62: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	198, // 63: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	188, // 64: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	198, // 65: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	198, // 66: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	187, // 67: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	39,  // 68: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	188, // 69: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	45,  // 70: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	48,  // 71: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	208, // 72: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	188, // 73: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	198, // 74: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	209, // 75: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	210, // 76: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	211, // 77: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	15,  // 78: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	212, // 79: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	203, // 80: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	199, // 81: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	180, // 82: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	201, // 83: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	213, // 84: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	214, // 85: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	188, // 86: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	215, // 87: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	216, // 88: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	66,  // 89: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	217, // 90: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	218, // 91: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	218, // 92: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	188, // 93: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	218, // 94: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	199, // 95: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	15,  // 96: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	188, // 97: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	188, // 98: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	76,  // 99: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	77,  // 100: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	73,  // 101: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	195, // 102: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	195, // 103: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	197, // 104: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	187, // 105: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	188, // 106: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	219, // 107: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	9,   // 108: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	187, // 109: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	15,  // 110: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	83,  // 111: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	84,  // 112: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	203, // 113: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	181, // 114: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	85,  // 115: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	189, // 116: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	90,  // 117: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	220, // 118: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	188, // 119: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	221, // 120: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	188, // 121: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	195, // 122: orch.v1.Event.source:type_name -> orch.v1.Source
+	222, // 123: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	11,  // 124: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	223, // 125: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	223, // 126: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	182, // 127: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	205, // 128: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	203, // 129: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 130: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	183, // 131: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	205, // 132: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	116, // 133: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	184, // 134: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	224, // 135: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	187, // 136: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	225, // 137: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	188, // 138: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	185, // 139: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	187, // 140: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	225, // 141: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	226, // 142: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	226, // 143: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	225, // 144: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	187, // 145: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	227, // 146: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	228, // 147: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	228, // 148: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	229, // 149: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	150, // 150: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	230, // 151: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	151, // 152: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	231, // 153: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	188, // 154: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	188, // 155: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	188, // 156: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	232, // 157: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	233, // 158: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	234, // 159: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	235, // 160: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	236, // 161: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	237, // 162: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	238, // 163: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	239, // 164: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 165: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 166: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	10,  // 167: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	240, // 168: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	241, // 169: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	242, // 170: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	243, // 171: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	244, // 172: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	245, // 173: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	246, // 174: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	247, // 175: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	248, // 176: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	249, // 177: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	13,  // 178: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	16,  // 179: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	18,  // 180: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	20,  // 181: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	23,  // 182: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	25,  // 183: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	27,  // 184: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	29,  // 185: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	31,  // 186: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	35,  // 187: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	37,  // 188: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	40,  // 189: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	42,  // 190: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	42,  // 191: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	42,  // 192: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	42,  // 193: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	44,  // 194: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	44,  // 195: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	42,  // 196: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	42,  // 197: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	49,  // 198: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	46,  // 199: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	46,  // 200: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	250, // 201: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	251, // 202: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	252, // 203: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	253, // 204: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	254, // 205: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	255, // 206: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	256, // 207: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	257, // 208: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	258, // 209: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	51,  // 210: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	81,  // 211: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	86,  // 212: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	88,  // 213: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	53,  // 214: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	55,  // 215: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	56,  // 216: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	57,  // 217: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	91,  // 218: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	59,  // 219: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	60,  // 220: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	61,  // 221: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	62,  // 222: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	64,  // 223: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	67,  // 224: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	69,  // 225: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	71,  // 226: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	74,  // 227: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	78,  // 228: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	92,  // 229: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	259, // 230: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	260, // 231: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	94,  // 232: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	96,  // 233: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	100, // 234: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	98,  // 235: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	102, // 236: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	104, // 237: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	106, // 238: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	148, // 239: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	152, // 240: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	154, // 241: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	156, // 242: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	158, // 243: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	160, // 244: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	162, // 245: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	164, // 246: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	168, // 247: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	170, // 248: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	166, // 249: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	108, // 250: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	110, // 251: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	79,  // 252: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	112, // 253: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	114, // 254: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	117, // 255: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	119, // 256: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	120, // 257: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	122, // 258: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	124, // 259: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	126, // 260: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	142, // 261: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	144, // 262: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	132, // 263: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	127, // 264: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	128, // 265: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	130, // 266: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	134, // 267: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	135, // 268: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	137, // 269: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	138, // 270: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	140, // 271: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	171, // 272: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	146, // 273: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 274: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 275: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	11,  // 276: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	261, // 277: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	262, // 278: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	263, // 279: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	264, // 280: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	265, // 281: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	266, // 282: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	267, // 283: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	268, // 284: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	269, // 285: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	270, // 286: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	14,  // 287: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	17,  // 288: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	19,  // 289: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	21,  // 290: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	24,  // 291: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	26,  // 292: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	28,  // 293: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	30,  // 294: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	32,  // 295: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	36,  // 296: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	38,  // 297: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	41,  // 298: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	43,  // 299: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	43,  // 300: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	43,  // 301: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	43,  // 302: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	45,  // 303: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	45,  // 304: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	45,  // 305: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	43,  // 306: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	50,  // 307: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	47,  // 308: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	47,  // 309: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	271, // 310: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	272, // 311: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	273, // 312: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	274, // 313: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	275, // 314: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	276, // 315: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	277, // 316: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	278, // 317: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	279, // 318: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	52,  // 319: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	82,  // 320: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	87,  // 321: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	89,  // 322: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	54,  // 323: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	11,  // 324: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	11,  // 325: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	58,  // 326: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	11,  // 327: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	11,  // 328: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	11,  // 329: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	11,  // 330: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	63,  // 331: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	65,  // 332: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	68,  // 333: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	70,  // 334: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	72,  // 335: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	75,  // 336: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	280, // 337: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	93,  // 338: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	259, // 339: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	281, // 340: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	95,  // 341: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	97,  // 342: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	101, // 343: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	99,  // 344: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	103, // 345: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	105, // 346: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	107, // 347: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	149, // 348: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	153, // 349: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	155, // 350: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	157, // 351: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	159, // 352: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	161, // 353: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	163, // 354: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	165, // 355: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	169, // 356: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	169, // 357: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	167, // 358: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	109, // 359: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	111, // 360: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	80,  // 361: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	113, // 362: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	115, // 363: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	118, // 364: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	282, // 365: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	121, // 366: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	123, // 367: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	125, // 368: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	133, // 369: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	143, // 370: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	145, // 371: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	133, // 372: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	133, // 373: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	129, // 374: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	131, // 375: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	227, // 376: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	136, // 377: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	228, // 378: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	139, // 379: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	141, // 380: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	172, // 381: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	147, // 382: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	274, // [274:383] is the sub-list for method output_type
+	165, // [165:274] is the sub-list for method input_type
+	165, // [165:165] is the sub-list for extension type_name
+	165, // [165:165] is the sub-list for extension extendee
+	0,   // [0:165] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }

@@ -1898,7 +1898,8 @@ type Release struct {
 	ReasonPhrase *Phrase           `protobuf:"bytes,17,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
 	// The Allowance.holder of the operator who gave its playbook, if that is limited to stacks. Releases that are made
 	// from it keep this, whoever asks for them.
-	ConfinedTo    string `protobuf:"bytes,18,opt,name=confined_to,json=confinedTo,proto3" json:"confined_to,omitempty"`
+	ConfinedTo    string  `protobuf:"bytes,18,opt,name=confined_to,json=confinedTo,proto3" json:"confined_to,omitempty"`
+	Source        *Source `protobuf:"bytes,19,opt,name=source,proto3" json:"source,omitempty"` // unset: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2059,6 +2060,92 @@ func (x *Release) GetConfinedTo() string {
 	return ""
 }
 
+func (x *Release) GetSource() *Source {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+// Source says which code a release is, as the client that deployed it has reported. No hash includes it.
+type Source struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Commit  string                 `protobuf:"bytes,1,opt,name=commit,proto3" json:"commit,omitempty"`   // Git's full id; empty: unknown
+	Subject string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"` // the commit's
+	Dirty   bool                   `protobuf:"varint,3,opt,name=dirty,proto3" json:"dirty,omitempty"`    // the working tree differed from the commit
+	Message string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"` // from --message
+	// The services that run other code, by name: they are built from another repository, or come from another release.
+	// An empty value means unknown code. Values have no services of their own.
+	Services      map[string]*Source `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Source) Reset() {
+	*x = Source{}
+	mi := &file_engine_api_state_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Source) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Source) ProtoMessage() {}
+
+func (x *Source) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_state_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Source.ProtoReflect.Descriptor instead.
+func (*Source) Descriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Source) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
+}
+
+func (x *Source) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Source) GetDirty() bool {
+	if x != nil {
+		return x.Dirty
+	}
+	return false
+}
+
+func (x *Source) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *Source) GetServices() map[string]*Source {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
 // ReleaseStep is a release's change to one service.
 type ReleaseStep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2076,7 +2163,7 @@ type ReleaseStep struct {
 
 func (x *ReleaseStep) Reset() {
 	*x = ReleaseStep{}
-	mi := &file_engine_api_state_proto_msgTypes[18]
+	mi := &file_engine_api_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2088,7 +2175,7 @@ func (x *ReleaseStep) String() string {
 func (*ReleaseStep) ProtoMessage() {}
 
 func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[18]
+	mi := &file_engine_api_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2101,7 +2188,7 @@ func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseStep.ProtoReflect.Descriptor instead.
 func (*ReleaseStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReleaseStep) GetService() string {
@@ -2190,7 +2277,7 @@ type Service struct {
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_engine_api_state_proto_msgTypes[19]
+	mi := &file_engine_api_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2289,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[19]
+	mi := &file_engine_api_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2302,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Service) GetId() string {
@@ -2370,7 +2457,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_engine_api_state_proto_msgTypes[20]
+	mi := &file_engine_api_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2382,7 +2469,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[20]
+	mi := &file_engine_api_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2395,7 +2482,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Scale) GetCount() int32 {
@@ -2436,7 +2523,7 @@ type ScaleChange struct {
 
 func (x *ScaleChange) Reset() {
 	*x = ScaleChange{}
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2448,7 +2535,7 @@ func (x *ScaleChange) String() string {
 func (*ScaleChange) ProtoMessage() {}
 
 func (x *ScaleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2461,7 +2548,7 @@ func (x *ScaleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleChange.ProtoReflect.Descriptor instead.
 func (*ScaleChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ScaleChange) GetKind() string {
@@ -2532,7 +2619,7 @@ type Alert struct {
 
 func (x *Alert) Reset() {
 	*x = Alert{}
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2544,7 +2631,7 @@ func (x *Alert) String() string {
 func (*Alert) ProtoMessage() {}
 
 func (x *Alert) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2557,7 +2644,7 @@ func (x *Alert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alert.ProtoReflect.Descriptor instead.
 func (*Alert) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Alert) GetName() string {
@@ -2608,7 +2695,7 @@ type JobRun struct {
 
 func (x *JobRun) Reset() {
 	*x = JobRun{}
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2620,7 +2707,7 @@ func (x *JobRun) String() string {
 func (*JobRun) ProtoMessage() {}
 
 func (x *JobRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2633,7 +2720,7 @@ func (x *JobRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRun.ProtoReflect.Descriptor instead.
 func (*JobRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobRun) GetNumber() uint64 {
@@ -2761,7 +2848,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2773,7 +2860,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2786,7 +2873,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Version) GetId() string {
@@ -2839,7 +2926,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2851,7 +2938,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2864,7 +2951,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Slot) GetId() string {
@@ -3003,7 +3090,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3015,7 +3102,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3028,7 +3115,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Task) GetId() string {
@@ -3288,7 +3375,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3300,7 +3387,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3313,7 +3400,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Revision) GetId() string {
@@ -3350,7 +3437,7 @@ type Phrase struct {
 
 func (x *Phrase) Reset() {
 	*x = Phrase{}
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3362,7 +3449,7 @@ func (x *Phrase) String() string {
 func (*Phrase) ProtoMessage() {}
 
 func (x *Phrase) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3375,7 +3462,7 @@ func (x *Phrase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Phrase.ProtoReflect.Descriptor instead.
 func (*Phrase) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Phrase) GetCode() string {
@@ -3412,7 +3499,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3424,7 +3511,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3437,7 +3524,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Wait) GetReason() string {
@@ -3507,7 +3594,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3519,7 +3606,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3532,7 +3619,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TaskStatus) GetTaskId() string {
@@ -3712,7 +3799,7 @@ type SidecarStatus struct {
 
 func (x *SidecarStatus) Reset() {
 	*x = SidecarStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3724,7 +3811,7 @@ func (x *SidecarStatus) String() string {
 func (*SidecarStatus) ProtoMessage() {}
 
 func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3737,7 +3824,7 @@ func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SidecarStatus.ProtoReflect.Descriptor instead.
 func (*SidecarStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SidecarStatus) GetName() string {
@@ -3800,7 +3887,7 @@ type ReportStatus struct {
 
 func (x *ReportStatus) Reset() {
 	*x = ReportStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3812,7 +3899,7 @@ func (x *ReportStatus) String() string {
 func (*ReportStatus) ProtoMessage() {}
 
 func (x *ReportStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3825,7 +3912,7 @@ func (x *ReportStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStatus.ProtoReflect.Descriptor instead.
 func (*ReportStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReportStatus) GetNodeId() string {
@@ -3873,7 +3960,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3885,7 +3972,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3898,7 +3985,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Rollout) GetId() string {
@@ -4099,7 +4186,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4111,7 +4198,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4124,7 +4211,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Op) GetSeq() uint64 {
@@ -4371,7 +4458,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4383,7 +4470,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4396,7 +4483,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Sample) GetAt() *timestamppb.Timestamp {
@@ -4451,7 +4538,7 @@ type SecretValue struct {
 
 func (x *SecretValue) Reset() {
 	*x = SecretValue{}
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4463,7 +4550,7 @@ func (x *SecretValue) String() string {
 func (*SecretValue) ProtoMessage() {}
 
 func (x *SecretValue) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4476,7 +4563,7 @@ func (x *SecretValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretValue.ProtoReflect.Descriptor instead.
 func (*SecretValue) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SecretValue) GetId() string {
@@ -4594,7 +4681,7 @@ type SecretRotation struct {
 
 func (x *SecretRotation) Reset() {
 	*x = SecretRotation{}
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4606,7 +4693,7 @@ func (x *SecretRotation) String() string {
 func (*SecretRotation) ProtoMessage() {}
 
 func (x *SecretRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4619,7 +4706,7 @@ func (x *SecretRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotation.ProtoReflect.Descriptor instead.
 func (*SecretRotation) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SecretRotation) GetName() string {
@@ -4731,7 +4818,7 @@ type SecretRotationStep struct {
 
 func (x *SecretRotationStep) Reset() {
 	*x = SecretRotationStep{}
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4743,7 +4830,7 @@ func (x *SecretRotationStep) String() string {
 func (*SecretRotationStep) ProtoMessage() {}
 
 func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4756,7 +4843,7 @@ func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStep.ProtoReflect.Descriptor instead.
 func (*SecretRotationStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SecretRotationStep) GetStack() string {
@@ -4827,7 +4914,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4839,7 +4926,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4852,7 +4939,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AuditEntry) GetNumber() uint64 {
@@ -4941,7 +5028,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4953,7 +5040,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4966,7 +5053,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Webhook) GetName() string {
@@ -5088,7 +5175,7 @@ type RouteSettings struct {
 
 func (x *RouteSettings) Reset() {
 	*x = RouteSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5100,7 +5187,7 @@ func (x *RouteSettings) String() string {
 func (*RouteSettings) ProtoMessage() {}
 
 func (x *RouteSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5113,7 +5200,7 @@ func (x *RouteSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettings.ProtoReflect.Descriptor instead.
 func (*RouteSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RouteSettings) GetHttpPort() uint32 {
@@ -5206,7 +5293,7 @@ type DnsSettings struct {
 
 func (x *DnsSettings) Reset() {
 	*x = DnsSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5218,7 +5305,7 @@ func (x *DnsSettings) String() string {
 func (*DnsSettings) ProtoMessage() {}
 
 func (x *DnsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5231,7 +5318,7 @@ func (x *DnsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsSettings.ProtoReflect.Descriptor instead.
 func (*DnsSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DnsSettings) GetServer() string {
@@ -5274,7 +5361,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5286,7 +5373,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5299,7 +5386,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DnsRecord) GetName() string {
@@ -5336,7 +5423,7 @@ type AcmeDirectory struct {
 
 func (x *AcmeDirectory) Reset() {
 	*x = AcmeDirectory{}
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5348,7 +5435,7 @@ func (x *AcmeDirectory) String() string {
 func (*AcmeDirectory) ProtoMessage() {}
 
 func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5361,7 +5448,7 @@ func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeDirectory.ProtoReflect.Descriptor instead.
 func (*AcmeDirectory) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AcmeDirectory) GetUrl() string {
@@ -5409,7 +5496,7 @@ type Issuer struct {
 
 func (x *Issuer) Reset() {
 	*x = Issuer{}
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5421,7 +5508,7 @@ func (x *Issuer) String() string {
 func (*Issuer) ProtoMessage() {}
 
 func (x *Issuer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5434,7 +5521,7 @@ func (x *Issuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Issuer.ProtoReflect.Descriptor instead.
 func (*Issuer) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Issuer) GetId() string {
@@ -5511,7 +5598,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5523,7 +5610,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5536,7 +5623,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Certificate) GetName() string {
@@ -5652,7 +5739,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5664,7 +5751,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5677,7 +5764,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TicketKeys) GetKeys() [][]byte {
@@ -5723,7 +5810,7 @@ type CertificateOrder struct {
 
 func (x *CertificateOrder) Reset() {
 	*x = CertificateOrder{}
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5735,7 +5822,7 @@ func (x *CertificateOrder) String() string {
 func (*CertificateOrder) ProtoMessage() {}
 
 func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5748,7 +5835,7 @@ func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateOrder.ProtoReflect.Descriptor instead.
 func (*CertificateOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CertificateOrder) GetIssuer() string {
@@ -5842,7 +5929,7 @@ type CertificateFailure struct {
 
 func (x *CertificateFailure) Reset() {
 	*x = CertificateFailure{}
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5854,7 +5941,7 @@ func (x *CertificateFailure) String() string {
 func (*CertificateFailure) ProtoMessage() {}
 
 func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5867,7 +5954,7 @@ func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFailure.ProtoReflect.Descriptor instead.
 func (*CertificateFailure) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CertificateFailure) GetIssuer() string {
@@ -6109,7 +6196,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\aexpired\x18\t \x01(\bB\x04\x88\xb5\x18\vR\aexpired\x1a<\n" +
 	"\x0eTakenOverEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf1\x05\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa0\x06\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -6133,10 +6220,20 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\fcause_phrase\x18\x10 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\vcausePhrase\x12:\n" +
 	"\rreason_phrase\x18\x11 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12)\n" +
 	"\vconfined_to\x18\x12 \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\n" +
-	"confinedTo\x1a:\n" +
+	"confinedTo\x12-\n" +
+	"\x06source\x18\x13 \x01(\v2\x0f.orch.v1.SourceB\x04\x88\xb5\x18\fR\x06source\x1a:\n" +
 	"\fOriginsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x83\x02\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x91\x02\n" +
+	"\x06Source\x12\x1c\n" +
+	"\x06commit\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06commit\x12\x1e\n" +
+	"\asubject\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\asubject\x12\x1a\n" +
+	"\x05dirty\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\x05dirty\x12\x1e\n" +
+	"\amessage\x18\x04 \x01(\tB\x04\x88\xb5\x18\fR\amessage\x12?\n" +
+	"\bservices\x18\x05 \x03(\v2\x1d.orch.v1.Source.ServicesEntryB\x04\x88\xb5\x18\fR\bservices\x1aL\n" +
+	"\rServicesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12%\n" +
+	"\x05value\x18\x02 \x01(\v2\x0f.orch.v1.SourceR\x05value:\x028\x01\"\x83\x02\n" +
 	"\vReleaseStep\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x14\n" +
@@ -6619,7 +6716,7 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
@@ -6641,213 +6738,218 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*Guest)(nil),                 // 17: orch.v1.Guest
 	(*Stack)(nil),                 // 18: orch.v1.Stack
 	(*Release)(nil),               // 19: orch.v1.Release
-	(*ReleaseStep)(nil),           // 20: orch.v1.ReleaseStep
-	(*Service)(nil),               // 21: orch.v1.Service
-	(*Scale)(nil),                 // 22: orch.v1.Scale
-	(*ScaleChange)(nil),           // 23: orch.v1.ScaleChange
-	(*Alert)(nil),                 // 24: orch.v1.Alert
-	(*JobRun)(nil),                // 25: orch.v1.JobRun
-	(*Version)(nil),               // 26: orch.v1.Version
-	(*Slot)(nil),                  // 27: orch.v1.Slot
-	(*Task)(nil),                  // 28: orch.v1.Task
-	(*Revision)(nil),              // 29: orch.v1.Revision
-	(*Phrase)(nil),                // 30: orch.v1.Phrase
-	(*Wait)(nil),                  // 31: orch.v1.Wait
-	(*TaskStatus)(nil),            // 32: orch.v1.TaskStatus
-	(*SidecarStatus)(nil),         // 33: orch.v1.SidecarStatus
-	(*ReportStatus)(nil),          // 34: orch.v1.ReportStatus
-	(*Rollout)(nil),               // 35: orch.v1.Rollout
-	(*Op)(nil),                    // 36: orch.v1.Op
-	(*Sample)(nil),                // 37: orch.v1.Sample
-	(*SecretValue)(nil),           // 38: orch.v1.SecretValue
-	(*SecretRotation)(nil),        // 39: orch.v1.SecretRotation
-	(*SecretRotationStep)(nil),    // 40: orch.v1.SecretRotationStep
-	(*AuditEntry)(nil),            // 41: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 42: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 43: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 44: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 45: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 46: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 47: orch.v1.Issuer
-	(*Certificate)(nil),           // 48: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 49: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 50: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 51: orch.v1.CertificateFailure
-	nil,                           // 52: orch.v1.Lineage.AncestorsEntry
-	nil,                           // 53: orch.v1.Node.LabelsEntry
-	nil,                           // 54: orch.v1.Stack.TakenOverEntry
-	nil,                           // 55: orch.v1.Release.OriginsEntry
-	nil,                           // 56: orch.v1.Service.AddressesEntry
-	nil,                           // 57: orch.v1.Task.AddressesEntry
-	nil,                           // 58: orch.v1.Task.GenerationsEntry
-	nil,                           // 59: orch.v1.Revision.DigestsEntry
-	nil,                           // 60: orch.v1.Op.PlacesEntry
-	(*timestamppb.Timestamp)(nil), // 61: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 62: google.protobuf.Duration
-	(*CiRun)(nil),                 // 63: orch.v1.CiRun
-	(*NetworkSpec)(nil),           // 64: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 65: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 66: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 67: orch.v1.Load
-	(*TaskSpec)(nil),              // 68: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 69: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 70: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 71: orch.v1.Probe
-	(*Change)(nil),                // 72: orch.v1.Change
-	(*Tracing)(nil),               // 73: orch.v1.Tracing
-	(*Maintenance)(nil),           // 74: orch.v1.Maintenance
+	(*Source)(nil),                // 20: orch.v1.Source
+	(*ReleaseStep)(nil),           // 21: orch.v1.ReleaseStep
+	(*Service)(nil),               // 22: orch.v1.Service
+	(*Scale)(nil),                 // 23: orch.v1.Scale
+	(*ScaleChange)(nil),           // 24: orch.v1.ScaleChange
+	(*Alert)(nil),                 // 25: orch.v1.Alert
+	(*JobRun)(nil),                // 26: orch.v1.JobRun
+	(*Version)(nil),               // 27: orch.v1.Version
+	(*Slot)(nil),                  // 28: orch.v1.Slot
+	(*Task)(nil),                  // 29: orch.v1.Task
+	(*Revision)(nil),              // 30: orch.v1.Revision
+	(*Phrase)(nil),                // 31: orch.v1.Phrase
+	(*Wait)(nil),                  // 32: orch.v1.Wait
+	(*TaskStatus)(nil),            // 33: orch.v1.TaskStatus
+	(*SidecarStatus)(nil),         // 34: orch.v1.SidecarStatus
+	(*ReportStatus)(nil),          // 35: orch.v1.ReportStatus
+	(*Rollout)(nil),               // 36: orch.v1.Rollout
+	(*Op)(nil),                    // 37: orch.v1.Op
+	(*Sample)(nil),                // 38: orch.v1.Sample
+	(*SecretValue)(nil),           // 39: orch.v1.SecretValue
+	(*SecretRotation)(nil),        // 40: orch.v1.SecretRotation
+	(*SecretRotationStep)(nil),    // 41: orch.v1.SecretRotationStep
+	(*AuditEntry)(nil),            // 42: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 43: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 44: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 45: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 46: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 47: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 48: orch.v1.Issuer
+	(*Certificate)(nil),           // 49: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 50: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 51: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 52: orch.v1.CertificateFailure
+	nil,                           // 53: orch.v1.Lineage.AncestorsEntry
+	nil,                           // 54: orch.v1.Node.LabelsEntry
+	nil,                           // 55: orch.v1.Stack.TakenOverEntry
+	nil,                           // 56: orch.v1.Release.OriginsEntry
+	nil,                           // 57: orch.v1.Source.ServicesEntry
+	nil,                           // 58: orch.v1.Service.AddressesEntry
+	nil,                           // 59: orch.v1.Task.AddressesEntry
+	nil,                           // 60: orch.v1.Task.GenerationsEntry
+	nil,                           // 61: orch.v1.Revision.DigestsEntry
+	nil,                           // 62: orch.v1.Op.PlacesEntry
+	(*timestamppb.Timestamp)(nil), // 63: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 64: google.protobuf.Duration
+	(*CiRun)(nil),                 // 65: orch.v1.CiRun
+	(*NetworkSpec)(nil),           // 66: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 67: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 68: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 69: orch.v1.Load
+	(*TaskSpec)(nil),              // 70: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 71: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 72: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 73: orch.v1.Probe
+	(*Change)(nil),                // 74: orch.v1.Change
+	(*Tracing)(nil),               // 75: orch.v1.Tracing
+	(*Maintenance)(nil),           // 76: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	61,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
 	6,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
 	8,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	4,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	3,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	61,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
-	52,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	63,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	53,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
 	5,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	62,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	64,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
 	7,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
 	7,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
 	7,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	61,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	61,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	61,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	61,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	61,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	61,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	61,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	61,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	53,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	63,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	63,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	63,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	63,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	63,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	63,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	63,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	54,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
 	12,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	61,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	61,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
-	30,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
+	63,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	31,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
 	16,  // 26: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	61,  // 27: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	63,  // 27: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
 	13,  // 28: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
 	14,  // 29: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	64,  // 30: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	61,  // 31: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	66,  // 30: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	63,  // 31: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
 	17,  // 32: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	61,  // 33: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	54,  // 34: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	61,  // 35: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	65,  // 36: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	61,  // 37: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	61,  // 38: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	20,  // 39: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	55,  // 40: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	30,  // 41: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	30,  // 42: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
-	30,  // 43: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	66,  // 44: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	66,  // 45: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	61,  // 46: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	61,  // 47: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	25,  // 48: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	56,  // 49: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	25,  // 50: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	25,  // 51: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	24,  // 52: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	61,  // 53: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	22,  // 54: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	23,  // 55: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	61,  // 56: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	30,  // 57: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	67,  // 58: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	61,  // 59: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	61,  // 60: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	61,  // 61: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	61,  // 62: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	61,  // 63: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	30,  // 64: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	68,  // 65: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 66: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	31,  // 67: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	32,  // 68: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	61,  // 69: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	61,  // 70: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	61,  // 71: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	57,  // 72: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	61,  // 73: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	29,  // 74: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	30,  // 75: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	30,  // 76: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	30,  // 77: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	30,  // 78: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	58,  // 79: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	59,  // 80: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	61,  // 81: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	30,  // 82: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	61,  // 83: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	61,  // 84: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	30,  // 85: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 86: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	61,  // 87: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	61,  // 88: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	61,  // 89: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	61,  // 90: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	61,  // 91: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	33,  // 92: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	69,  // 93: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	61,  // 94: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	30,  // 95: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	61,  // 96: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	0,   // 97: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	61,  // 98: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	32,  // 99: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	70,  // 100: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	61,  // 101: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	61,  // 102: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	36,  // 103: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	61,  // 104: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	66,  // 105: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	66,  // 106: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	30,  // 107: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	62,  // 108: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	61,  // 109: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	61,  // 110: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	61,  // 111: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	62,  // 112: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	71,  // 113: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	62,  // 114: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	37,  // 115: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	11,  // 116: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	60,  // 117: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	30,  // 118: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	61,  // 119: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	61,  // 120: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	61,  // 121: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	40,  // 122: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	72,  // 123: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	61,  // 124: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	63,  // 125: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	61,  // 126: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	46,  // 127: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	44,  // 128: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	73,  // 129: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	74,  // 130: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	51,  // 131: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	51,  // 132: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	61,  // 133: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	61,  // 134: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	50,  // 135: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	51,  // 136: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	61,  // 137: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	45,  // 138: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	61,  // 139: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	61,  // 140: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	61,  // 141: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	61,  // 142: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	61,  // 143: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	61,  // 144: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	145, // [145:145] is the sub-list for method output_type
-	145, // [145:145] is the sub-list for method input_type
-	145, // [145:145] is the sub-list for extension type_name
-	145, // [145:145] is the sub-list for extension extendee
-	0,   // [0:145] is the sub-list for field type_name
+	63,  // 33: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	55,  // 34: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	63,  // 35: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	67,  // 36: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	63,  // 37: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 38: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	21,  // 39: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
+	56,  // 40: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	31,  // 41: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	31,  // 42: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	20,  // 43: orch.v1.Release.source:type_name -> orch.v1.Source
+	57,  // 44: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	31,  // 45: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	68,  // 46: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	68,  // 47: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	63,  // 48: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 49: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	26,  // 50: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	58,  // 51: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	26,  // 52: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	26,  // 53: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	25,  // 54: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	63,  // 55: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	23,  // 56: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	24,  // 57: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	63,  // 58: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	31,  // 59: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	69,  // 60: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	63,  // 61: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	63,  // 62: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	63,  // 63: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	63,  // 64: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	63,  // 65: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	31,  // 66: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	70,  // 67: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 68: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	32,  // 69: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	33,  // 70: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	63,  // 71: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 72: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	63,  // 73: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	59,  // 74: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	63,  // 75: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	30,  // 76: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	31,  // 77: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	31,  // 78: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	31,  // 79: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	31,  // 80: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	60,  // 81: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	61,  // 82: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	63,  // 83: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	31,  // 84: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	63,  // 85: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	63,  // 86: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	31,  // 87: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 88: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	63,  // 89: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	63,  // 90: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	63,  // 91: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	63,  // 92: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	63,  // 93: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	34,  // 94: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	71,  // 95: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	63,  // 96: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	31,  // 97: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	63,  // 98: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	0,   // 99: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	63,  // 100: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	33,  // 101: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	72,  // 102: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	63,  // 103: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 104: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	37,  // 105: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	63,  // 106: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	68,  // 107: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	68,  // 108: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	31,  // 109: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	64,  // 110: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	63,  // 111: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	63,  // 112: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	63,  // 113: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	64,  // 114: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	73,  // 115: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	64,  // 116: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	38,  // 117: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	11,  // 118: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	62,  // 119: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	31,  // 120: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	63,  // 121: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	63,  // 122: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 123: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	41,  // 124: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	74,  // 125: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	63,  // 126: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	65,  // 127: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	63,  // 128: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	47,  // 129: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	45,  // 130: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	75,  // 131: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	76,  // 132: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	52,  // 133: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	52,  // 134: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	63,  // 135: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	63,  // 136: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	51,  // 137: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	52,  // 138: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	63,  // 139: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	46,  // 140: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	63,  // 141: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	63,  // 142: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 143: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	63,  // 144: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	63,  // 145: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	63,  // 146: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	20,  // 147: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	148, // [148:148] is the sub-list for method output_type
+	148, // [148:148] is the sub-list for method input_type
+	148, // [148:148] is the sub-list for extension type_name
+	148, // [148:148] is the sub-list for extension extendee
+	0,   // [0:148] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -6862,14 +6964,14 @@ func file_engine_api_state_proto_init() {
 	file_engine_api_spec_proto_init()
 	file_engine_api_team_proto_init()
 	file_engine_api_state_proto_msgTypes[10].OneofWrappers = []any{}
-	file_engine_api_state_proto_msgTypes[35].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   59,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
