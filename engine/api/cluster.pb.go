@@ -799,6 +799,7 @@ type PlannedRollout struct {
 	Outcome       string                 `protobuf:"bytes,4,opt,name=outcome,proto3" json:"outcome,omitempty"` // of the simulation
 	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	Takes         *durationpb.Duration   `protobuf:"bytes,6,opt,name=takes,proto3" json:"takes,omitempty"` // if every task is ready immediately
+	Down          bool                   `protobuf:"varint,7,opt,name=down,proto3" json:"down,omitempty"`  // for a while, no task of the service will serve
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -873,6 +874,13 @@ func (x *PlannedRollout) GetTakes() *durationpb.Duration {
 		return x.Takes
 	}
 	return nil
+}
+
+func (x *PlannedRollout) GetDown() bool {
+	if x != nil {
+		return x.Down
+	}
+	return false
 }
 
 // PlannedTask is the placement of a new task.
@@ -1119,6 +1127,7 @@ type ApplyResponse struct {
 	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // as in Stack
 	Snapshots     []*Volume              `protobuf:"bytes,14,rep,name=snapshots,proto3" json:"snapshots,omitempty"`                  // of a rollback: those that it takes the data back to, or could with `data`
 	Source        *Source                `protobuf:"bytes,15,opt,name=source,proto3" json:"source,omitempty"`                        // what the new release records, or would; unset if nothing changes
+	Pace          string                 `protobuf:"bytes,16,opt,name=pace,proto3" json:"pace,omitempty"`                            // of a rollback, as in Release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1256,6 +1265,13 @@ func (x *ApplyResponse) GetSource() *Source {
 		return x.Source
 	}
 	return nil
+}
+
+func (x *ApplyResponse) GetPace() string {
+	if x != nil {
+		return x.Pace
+	}
+	return ""
 }
 
 // ResolvedImage is an image tag and its digest at the time of a release.
@@ -4137,8 +4153,9 @@ type RollbackStackRequest struct {
 	Release uint64                 `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // 0: the newest earlier one that succeeded and declares something else
 	// Despite its name, true makes it a dry run: nothing is changed, and the response says what would be. The name stays
 	// for compatibility.
-	Confirm       bool `protobuf:"varint,3,opt,name=confirm,proto3" json:"confirm,omitempty"`
-	Data          bool `protobuf:"varint,4,opt,name=data,proto3" json:"data,omitempty"` // volumes return to their snapshots from before the releases that are undone
+	Confirm       bool   `protobuf:"varint,3,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Data          bool   `protobuf:"varint,4,opt,name=data,proto3" json:"data,omitempty"` // volumes return to their snapshots from before the releases that are undone
+	Pace          string `protobuf:"bytes,5,opt,name=pace,proto3" json:"pace,omitempty"`  // as in Release; empty: policy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4199,6 +4216,13 @@ func (x *RollbackStackRequest) GetData() bool {
 		return x.Data
 	}
 	return false
+}
+
+func (x *RollbackStackRequest) GetPace() string {
+	if x != nil {
+		return x.Pace
+	}
+	return ""
 }
 
 type ScaleServiceRequest struct {
@@ -4478,7 +4502,8 @@ type RollbackServiceRequest struct {
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// Despite its name, true makes it a dry run: nothing is changed, and the response says what would be. The name stays
 	// for compatibility.
-	Confirm       bool `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Confirm       bool   `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Pace          string `protobuf:"bytes,3,opt,name=pace,proto3" json:"pace,omitempty"` // as in Release; empty: policy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4525,6 +4550,13 @@ func (x *RollbackServiceRequest) GetConfirm() bool {
 		return x.Confirm
 	}
 	return false
+}
+
+func (x *RollbackServiceRequest) GetPace() string {
+	if x != nil {
+		return x.Pace
+	}
+	return ""
 }
 
 type RemoveServiceRequest struct {
@@ -4583,6 +4615,7 @@ type SignalRolloutRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Signal        string                 `protobuf:"bytes,2,opt,name=signal,proto3" json:"signal,omitempty"` // pause | resume | abort | retry | promote, or the one that its strategy waits for
+	Full          bool                   `protobuf:"varint,3,opt,name=full,proto3" json:"full,omitempty"`    // promote: skip all remaining waits
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4631,8 +4664,16 @@ func (x *SignalRolloutRequest) GetSignal() string {
 	return ""
 }
 
+func (x *SignalRolloutRequest) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
 type SignalRolloutResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Full          bool                   `protobuf:"varint,1,opt,name=full,proto3" json:"full,omitempty"` // as in the request; an engine that ignores it leaves this unset
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4665,6 +4706,13 @@ func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use SignalRolloutResponse.ProtoReflect.Descriptor instead.
 func (*SignalRolloutResponse) Descriptor() ([]byte, []int) {
 	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *SignalRolloutResponse) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
 }
 
 type ListJobsRequest struct {
@@ -10864,14 +10912,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aunowned\x18\x05 \x01(\bR\aunowned\x12\x12\n" +
 	"\x04lost\x18\x06 \x01(\bR\x04lost\x12\x19\n" +
 	"\bin_trash\x18\a \x01(\bR\ainTrash\x12\x16\n" +
-	"\x06former\x18\b \x01(\tR\x06former\"\xc8\x01\n" +
+	"\x06former\x18\b \x01(\tR\x06former\"\xdc\x01\n" +
 	"\x0ePlannedRollout\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
 	"\bstrategy\x18\x02 \x01(\tR\bstrategy\x12\x1d\n" +
 	"\x03ops\x18\x03 \x03(\v2\v.orch.v1.OpR\x03ops\x12\x18\n" +
 	"\aoutcome\x18\x04 \x01(\tR\aoutcome\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12/\n" +
-	"\x05takes\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05takes\"\xa5\x01\n" +
+	"\x05takes\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05takes\x12\x12\n" +
+	"\x04down\x18\a \x01(\bR\x04down\"\xa5\x01\n" +
 	"\vPlannedTask\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\tR\x04slot\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
@@ -10895,7 +10944,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	" \x01(\bR\areplace\x12.\n" +
 	"\asecrets\x18\v \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
 	"\x06builds\x18\f \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\x12'\n" +
-	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\"\xa2\x04\n" +
+	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\"\xb6\x04\n" +
 	"\rApplyResponse\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -10913,7 +10962,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"expires_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12-\n" +
 	"\tsnapshots\x18\x0e \x03(\v2\x0f.orch.v1.VolumeR\tsnapshots\x12'\n" +
-	"\x06source\x18\x0f \x01(\v2\x0f.orch.v1.SourceR\x06source\"\x8d\x01\n" +
+	"\x06source\x18\x0f \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x12\n" +
+	"\x04pace\x18\x10 \x01(\tR\x04pace\"\x8d\x01\n" +
 	"\rResolvedImage\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x1a\n" +
 	"\bresolved\x18\x02 \x01(\tR\bresolved\x12\x12\n" +
@@ -11156,12 +11206,13 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\"\x12\n" +
-	"\x10SetStackResponse\"t\n" +
+	"\x10SetStackResponse\"\x88\x01\n" +
 	"\x14RollbackStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
 	"\aconfirm\x18\x03 \x01(\bR\aconfirm\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\bR\x04data\"\xd4\x01\n" +
+	"\x04data\x18\x04 \x01(\bR\x04data\x12\x12\n" +
+	"\x04pace\x18\x05 \x01(\tR\x04pace\"\xd4\x01\n" +
 	"\x13ScaleServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\x05R\breplicas\x12:\n" +
@@ -11185,17 +11236,20 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06values\x18\t \x03(\v2\x15.orch.v1.ValueHistoryR\x06valuesB\a\n" +
 	"\x05_wish\"1\n" +
 	"\x15RestartServiceRequest\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\"L\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\"`\n" +
 	"\x16RollbackServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
-	"\aconfirm\x18\x02 \x01(\bR\aconfirm\"F\n" +
+	"\aconfirm\x18\x02 \x01(\bR\aconfirm\x12\x12\n" +
+	"\x04pace\x18\x03 \x01(\tR\x04pace\"F\n" +
 	"\x14RemoveServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"H\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"\\\n" +
 	"\x14SignalRolloutRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
-	"\x06signal\x18\x02 \x01(\tR\x06signal\"\x17\n" +
-	"\x15SignalRolloutResponse\"9\n" +
+	"\x06signal\x18\x02 \x01(\tR\x06signal\x12\x12\n" +
+	"\x04full\x18\x03 \x01(\bR\x04full\"+\n" +
+	"\x15SignalRolloutResponse\x12\x12\n" +
+	"\x04full\x18\x01 \x01(\bR\x04full\"9\n" +
 	"\x0fListJobsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\":\n" +

@@ -2465,6 +2465,7 @@ type RolloutAdvance struct {
 	Update        *Op                    `protobuf:"bytes,11,opt,name=update,proto3" json:"update,omitempty"` // replaces the open op, which stays open
 	Run           *ServiceChange         `protobuf:"bytes,12,opt,name=run,proto3" json:"run,omitempty"`       // starts a job's run
 	ReasonPhrase  *Phrase                `protobuf:"bytes,13,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
+	Keep          bool                   `protobuf:"varint,14,opt,name=keep,proto3" json:"keep,omitempty"` // gives up the rollback: see Rollout.kept
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2588,6 +2589,13 @@ func (x *RolloutAdvance) GetReasonPhrase() *Phrase {
 		return x.ReasonPhrase
 	}
 	return nil
+}
+
+func (x *RolloutAdvance) GetKeep() bool {
+	if x != nil {
+		return x.Keep
+	}
+	return false
 }
 
 // ReleaseChange advances a stack's release in progress. It is ignored if there is a
@@ -2848,6 +2856,7 @@ type SignalRollout struct {
 	ServiceId     string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	Signal        string                 `protobuf:"bytes,2,opt,name=signal,proto3" json:"signal,omitempty"` // pause | resume | abort | retry | promote, or the one that its strategy waits for
 	By            string                 `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
+	Full          bool                   `protobuf:"varint,4,opt,name=full,proto3" json:"full,omitempty"` // promote: skip all remaining waits
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2901,6 +2910,13 @@ func (x *SignalRollout) GetBy() string {
 		return x.By
 	}
 	return ""
+}
+
+func (x *SignalRollout) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
 }
 
 // SnapshotHeader is the start of a snapshot; records follow it.
@@ -3695,7 +3711,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"B\n" +
 	"\rServiceChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
-	"\x03run\x18\x02 \x01(\v2\x0f.orch.v1.JobRunR\x03run\"\xaf\x03\n" +
+	"\x03run\x18\x02 \x01(\v2\x0f.orch.v1.JobRunR\x03run\"\xc9\x03\n" +
 	"\x0eRolloutAdvance\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -3712,7 +3728,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	" \x03(\v2\r.orch.v1.SlotR\x05slots\x12#\n" +
 	"\x06update\x18\v \x01(\v2\v.orch.v1.OpR\x06update\x12(\n" +
 	"\x03run\x18\f \x01(\v2\x16.orch.v1.ServiceChangeR\x03run\x12:\n" +
-	"\rreason_phrase\x18\r \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\xed\x01\n" +
+	"\rreason_phrase\x18\r \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12\x18\n" +
+	"\x04keep\x18\x0e \x01(\bB\x04\x88\xb5\x18\fR\x04keep\"\xed\x01\n" +
 	"\rReleaseChange\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12*\n" +
@@ -3731,12 +3748,13 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\tCancelRun\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x0e\n" +
-	"\x02by\x18\x02 \x01(\tR\x02by\"V\n" +
+	"\x02by\x18\x02 \x01(\tR\x02by\"p\n" +
 	"\rSignalRollout\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x16\n" +
 	"\x06signal\x18\x02 \x01(\tR\x06signal\x12\x0e\n" +
-	"\x02by\x18\x03 \x01(\tR\x02by\">\n" +
+	"\x02by\x18\x03 \x01(\tR\x02by\x12\x18\n" +
+	"\x04full\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\x04full\">\n" +
 	"\x0eSnapshotHeader\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\x96\f\n" +

@@ -2621,6 +2621,7 @@ type JobPolicy struct {
 	Concurrency string `protobuf:"bytes,8,opt,name=concurrency,proto3" json:"concurrency,omitempty"`
 	// A scheduled run that is later than this is missed; unset: never.
 	StartingDeadline *durationpb.Duration `protobuf:"bytes,9,opt,name=starting_deadline,json=startingDeadline,proto3" json:"starting_deadline,omitempty"`
+	SkipsRollbacks   bool                 `protobuf:"varint,10,opt,name=skips_rollbacks,json=skipsRollbacks,proto3" json:"skips_rollbacks,omitempty"` // a rollback restores the job without running it
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2716,6 +2717,13 @@ func (x *JobPolicy) GetStartingDeadline() *durationpb.Duration {
 		return x.StartingDeadline
 	}
 	return nil
+}
+
+func (x *JobPolicy) GetSkipsRollbacks() bool {
+	if x != nil {
+		return x.SkipsRollbacks
+	}
+	return false
 }
 
 // Probe checks something outside the engine to decide whether a rollout may continue.
@@ -4321,7 +4329,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\tmax_delay\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\bmaxDelay\x12!\n" +
 	"\fmax_attempts\x18\x04 \x01(\x05R\vmaxAttempts\x121\n" +
 	"\x06window\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xf4\x02\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xa3\x03\n" +
 	"\tJobPolicy\x12\x1a\n" +
 	"\bschedule\x18\x01 \x01(\tR\bschedule\x12 \n" +
 	"\vcompletions\x18\x02 \x01(\x05R\vcompletions\x12 \n" +
@@ -4331,7 +4339,9 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\ton_demand\x18\x06 \x01(\bR\bonDemand\x12!\n" +
 	"\ttime_zone\x18\a \x01(\tB\x04\x88\xb5\x18\aR\btimeZone\x12*\n" +
 	"\vconcurrency\x18\b \x01(\tB\b\x88\xb5\x18\a\x90\xb5\x18\x01R\vconcurrency\x12L\n" +
-	"\x11starting_deadline\x18\t \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\aR\x10startingDeadline\"\x8c\x04\n" +
+	"\x11starting_deadline\x18\t \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\aR\x10startingDeadline\x12-\n" +
+	"\x0fskips_rollbacks\x18\n" +
+	" \x01(\bB\x04\x88\xb5\x18\fR\x0eskipsRollbacks\"\x8c\x04\n" +
 	"\x05Probe\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x16\n" +

@@ -1898,8 +1898,10 @@ type Release struct {
 	ReasonPhrase *Phrase           `protobuf:"bytes,17,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
 	// The Allowance.holder of the operator who gave its playbook, if that is limited to stacks. Releases that are made
 	// from it keep this, whoever asks for them.
-	ConfinedTo    string  `protobuf:"bytes,18,opt,name=confined_to,json=confinedTo,proto3" json:"confined_to,omitempty"`
-	Source        *Source `protobuf:"bytes,19,opt,name=source,proto3" json:"source,omitempty"` // unset: unknown
+	ConfinedTo string  `protobuf:"bytes,18,opt,name=confined_to,json=confinedTo,proto3" json:"confined_to,omitempty"`
+	Source     *Source `protobuf:"bytes,19,opt,name=source,proto3" json:"source,omitempty"` // unset: unknown
+	// How a rollback replaces tasks: policy | now | strategy. Empty: it is carried out like any other release.
+	Pace          string `protobuf:"bytes,20,opt,name=pace,proto3" json:"pace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2067,6 +2069,13 @@ func (x *Release) GetSource() *Source {
 	return nil
 }
 
+func (x *Release) GetPace() string {
+	if x != nil {
+		return x.Pace
+	}
+	return ""
+}
+
 // Source says which code a release is, as the client that deployed it has reported. No hash includes it.
 type Source struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2157,6 +2166,7 @@ type ReleaseStep struct {
 	Tolerated     bool                   `protobuf:"varint,6,opt,name=tolerated,proto3" json:"tolerated,omitempty"` // it failed, but its rollout's policy lets the release continue
 	Skipped       bool                   `protobuf:"varint,7,opt,name=skipped,proto3" json:"skipped,omitempty"`     // it failed without starting, as a dependency failed
 	ReasonPhrase  *Phrase                `protobuf:"bytes,8,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
+	Kept          bool                   `protobuf:"varint,9,opt,name=kept,proto3" json:"kept,omitempty"` // the release was rolled back, but this service stays as the release declares it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2247,6 +2257,13 @@ func (x *ReleaseStep) GetReasonPhrase() *Phrase {
 	return nil
 }
 
+func (x *ReleaseStep) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
+}
+
 type Service struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // stack/name
@@ -2270,7 +2287,8 @@ type Service struct {
 	// When a release last changed the job's schedule or time zone. No run is due for an earlier time. Unset: none has
 	// since command set 11.
 	ScheduleChangedAt *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=schedule_changed_at,json=scheduleChangedAt,proto3" json:"schedule_changed_at,omitempty"`
-	Scale             *Scale                 `protobuf:"bytes,20,opt,name=scale,proto3" json:"scale,omitempty"` // only with spec.autoscale; state.Replicas reads it
+	Scale             *Scale                 `protobuf:"bytes,20,opt,name=scale,proto3" json:"scale,omitempty"`          // only with spec.autoscale; state.Replicas reads it
+	Tolerated         bool                   `protobuf:"varint,21,opt,name=tolerated,proto3" json:"tolerated,omitempty"` // a rollback has set this job's version, so its failure holds up no service
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2443,6 +2461,13 @@ func (x *Service) GetScale() *Scale {
 		return x.Scale
 	}
 	return nil
+}
+
+func (x *Service) GetTolerated() bool {
+	if x != nil {
+		return x.Tolerated
+	}
+	return false
 }
 
 // Scale is the count of a service with autoscale. It is no part of a release.
@@ -3939,21 +3964,27 @@ type Rollout struct {
 	ToVersion   string                 `protobuf:"bytes,5,opt,name=to_version,json=toVersion,proto3" json:"to_version,omitempty"`
 	Policy      *RolloutPolicy         `protobuf:"bytes,6,opt,name=policy,proto3" json:"policy,omitempty"`
 	// succeeded | rolled_back | paused | failed | needs_operator | superseded; empty while in progress
-	Outcome       string                 `protobuf:"bytes,7,opt,name=outcome,proto3" json:"outcome,omitempty"`
-	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
-	CreatedAt     *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	EndedAt       *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
-	Journal       []*Op                  `protobuf:"bytes,11,rep,name=journal,proto3" json:"journal,omitempty"`
-	Phase         string                 `protobuf:"bytes,12,opt,name=phase,proto3" json:"phase,omitempty"` // forward | rollback
-	Deadline      *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=deadline,proto3" json:"deadline,omitempty"`
-	Generation    uint64                 `protobuf:"varint,14,opt,name=generation,proto3" json:"generation,omitempty"`                     // incremented by each change of phase; guards commits
-	FailedTasks   []string               `protobuf:"bytes,15,rep,name=failed_tasks,json=failedTasks,proto3" json:"failed_tasks,omitempty"` // slots that failed so far
-	From          *ServiceSpec           `protobuf:"bytes,16,opt,name=from,proto3" json:"from,omitempty"`                                  // to roll back to
-	To            *ServiceSpec           `protobuf:"bytes,17,opt,name=to,proto3" json:"to,omitempty"`
-	BundleHash    string                 `protobuf:"bytes,18,opt,name=bundle_hash,json=bundleHash,proto3" json:"bundle_hash,omitempty"`  // of the bundle with the strategy
-	ApiVersion    uint32                 `protobuf:"varint,19,opt,name=api_version,json=apiVersion,proto3" json:"api_version,omitempty"` // of the ops
-	ParamsJson    string                 `protobuf:"bytes,20,opt,name=params_json,json=paramsJson,proto3" json:"params_json,omitempty"`  // of the release that started it, for the bundle
-	ReasonPhrase  *Phrase                `protobuf:"bytes,21,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
+	Outcome      string                 `protobuf:"bytes,7,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Reason       string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
+	CreatedAt    *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	EndedAt      *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
+	Journal      []*Op                  `protobuf:"bytes,11,rep,name=journal,proto3" json:"journal,omitempty"`
+	Phase        string                 `protobuf:"bytes,12,opt,name=phase,proto3" json:"phase,omitempty"` // forward | rollback
+	Deadline     *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	Generation   uint64                 `protobuf:"varint,14,opt,name=generation,proto3" json:"generation,omitempty"`                     // incremented by each change of phase; guards commits
+	FailedTasks  []string               `protobuf:"bytes,15,rep,name=failed_tasks,json=failedTasks,proto3" json:"failed_tasks,omitempty"` // slots that failed so far
+	From         *ServiceSpec           `protobuf:"bytes,16,opt,name=from,proto3" json:"from,omitempty"`                                  // to roll back to
+	To           *ServiceSpec           `protobuf:"bytes,17,opt,name=to,proto3" json:"to,omitempty"`
+	BundleHash   string                 `protobuf:"bytes,18,opt,name=bundle_hash,json=bundleHash,proto3" json:"bundle_hash,omitempty"`  // of the bundle with the strategy
+	ApiVersion   uint32                 `protobuf:"varint,19,opt,name=api_version,json=apiVersion,proto3" json:"api_version,omitempty"` // of the ops
+	ParamsJson   string                 `protobuf:"bytes,20,opt,name=params_json,json=paramsJson,proto3" json:"params_json,omitempty"`  // of the release that started it, for the bundle
+	ReasonPhrase *Phrase                `protobuf:"bytes,21,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
+	// It returns to an earlier version: the engine carries it out, and `policy` is the service's rollback policy.
+	Plain         bool   `protobuf:"varint,22,opt,name=plain,proto3" json:"plain,omitempty"`
+	Hurried       bool   `protobuf:"varint,23,opt,name=hurried,proto3" json:"hurried,omitempty"`                            // an operator has told it to skip its waits
+	HasRun        bool   `protobuf:"varint,24,opt,name=has_run,json=hasRun,proto3" json:"has_run,omitempty"`                // `to_version` served in all slots before the rollback
+	Kept          bool   `protobuf:"varint,25,opt,name=kept,proto3" json:"kept,omitempty"`                                  // its rollback failed, so it returns to `to_version`
+	FromRelease   uint64 `protobuf:"varint,26,opt,name=from_release,json=fromRelease,proto3" json:"from_release,omitempty"` // declares `from`; 0: the service's stable release does
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4133,6 +4164,41 @@ func (x *Rollout) GetReasonPhrase() *Phrase {
 		return x.ReasonPhrase
 	}
 	return nil
+}
+
+func (x *Rollout) GetPlain() bool {
+	if x != nil {
+		return x.Plain
+	}
+	return false
+}
+
+func (x *Rollout) GetHurried() bool {
+	if x != nil {
+		return x.Hurried
+	}
+	return false
+}
+
+func (x *Rollout) GetHasRun() bool {
+	if x != nil {
+		return x.HasRun
+	}
+	return false
+}
+
+func (x *Rollout) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
+}
+
+func (x *Rollout) GetFromRelease() uint64 {
+	if x != nil {
+		return x.FromRelease
+	}
+	return 0
 }
 
 // Op is one journaled step of a rollout, which begins and ends with a result. The
@@ -6196,7 +6262,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\aexpired\x18\t \x01(\bB\x04\x88\xb5\x18\vR\aexpired\x1a<\n" +
 	"\x0eTakenOverEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa0\x06\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xba\x06\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -6221,7 +6287,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\rreason_phrase\x18\x11 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12)\n" +
 	"\vconfined_to\x18\x12 \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\n" +
 	"confinedTo\x12-\n" +
-	"\x06source\x18\x13 \x01(\v2\x0f.orch.v1.SourceB\x04\x88\xb5\x18\fR\x06source\x1a:\n" +
+	"\x06source\x18\x13 \x01(\v2\x0f.orch.v1.SourceB\x04\x88\xb5\x18\fR\x06source\x12\x18\n" +
+	"\x04pace\x18\x14 \x01(\tB\x04\x88\xb5\x18\fR\x04pace\x1a:\n" +
 	"\fOriginsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x91\x02\n" +
@@ -6233,7 +6300,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\bservices\x18\x05 \x03(\v2\x1d.orch.v1.Source.ServicesEntryB\x04\x88\xb5\x18\fR\bservices\x1aL\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12%\n" +
-	"\x05value\x18\x02 \x01(\v2\x0f.orch.v1.SourceR\x05value:\x028\x01\"\x83\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x0f.orch.v1.SourceR\x05value:\x028\x01\"\x9d\x02\n" +
 	"\vReleaseStep\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x14\n" +
@@ -6242,7 +6309,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05after\x18\x05 \x03(\tR\x05after\x12\"\n" +
 	"\ttolerated\x18\x06 \x01(\bB\x04\x88\xb5\x18\x02R\ttolerated\x12\x1e\n" +
 	"\askipped\x18\a \x01(\bB\x04\x88\xb5\x18\x02R\askipped\x12:\n" +
-	"\rreason_phrase\x18\b \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x97\a\n" +
+	"\rreason_phrase\x18\b \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12\x18\n" +
+	"\x04kept\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x04kept\"\xbb\a\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x12\n" +
@@ -6269,7 +6337,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"ended_runs\x18\x11 \x03(\v2\x0f.orch.v1.JobRunB\x04\x88\xb5\x18\aR\tendedRuns\x12,\n" +
 	"\x06alerts\x18\x12 \x03(\v2\x0e.orch.v1.AlertB\x04\x88\xb5\x18\tR\x06alerts\x12P\n" +
 	"\x13schedule_changed_at\x18\x13 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\x11scheduleChangedAt\x12*\n" +
-	"\x05scale\x18\x14 \x01(\v2\x0e.orch.v1.ScaleB\x04\x88\xb5\x18\vR\x05scale\x1a<\n" +
+	"\x05scale\x18\x14 \x01(\v2\x0e.orch.v1.ScaleB\x04\x88\xb5\x18\vR\x05scale\x12\"\n" +
+	"\ttolerated\x18\x15 \x01(\bB\x04\x88\xb5\x18\fR\ttolerated\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"w\n" +
@@ -6446,7 +6515,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"stateSince\"X\n" +
 	"\fReportStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12/\n" +
-	"\bstatuses\x18\x02 \x03(\v2\x13.orch.v1.TaskStatusR\bstatuses\"\x95\x06\n" +
+	"\bstatuses\x18\x02 \x03(\v2\x13.orch.v1.TaskStatusR\bstatuses\"\xb3\a\n" +
 	"\aRollout\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -6477,7 +6546,12 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"apiVersion\x12%\n" +
 	"\vparams_json\x18\x14 \x01(\tB\x04\x88\xb5\x18\x02R\n" +
 	"paramsJson\x12:\n" +
-	"\rreason_phrase\x18\x15 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x9c\t\n" +
+	"\rreason_phrase\x18\x15 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12\x1a\n" +
+	"\x05plain\x18\x16 \x01(\bB\x04\x88\xb5\x18\fR\x05plain\x12\x1e\n" +
+	"\ahurried\x18\x17 \x01(\bB\x04\x88\xb5\x18\fR\ahurried\x12\x1d\n" +
+	"\ahas_run\x18\x18 \x01(\bB\x04\x88\xb5\x18\fR\x06hasRun\x12\x18\n" +
+	"\x04kept\x18\x19 \x01(\bB\x04\x88\xb5\x18\fR\x04kept\x12'\n" +
+	"\ffrom_release\x18\x1a \x01(\x04B\x04\x88\xb5\x18\fR\vfromRelease\"\x9c\t\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +

@@ -265,6 +265,13 @@ const (
 	SupersedeQueue  = "queue"
 )
 
+// Paces of a rollback.
+const (
+	PacePolicy   = "policy"   // by each service's rollback policy
+	PaceNow      = "now"      // all tasks at once
+	PaceStrategy = "strategy" // like an update
+)
+
 // Types of probes.
 const (
 	ProbeHTTP    = "http"

@@ -234,7 +234,7 @@ func shallowRelease(r *api.Release) *api.Release {
 		Stack: r.Stack, Number: r.Number, BundleHash: r.BundleHash, ParamsJson: r.ParamsJson, Spec: r.Spec,
 		Cause: r.Cause, By: r.By, CreatedAt: r.CreatedAt, Phase: r.Phase, Outcome: r.Outcome, Reason: r.Reason,
 		EndedAt: r.EndedAt, Steps: slices.Clone(r.Steps), Repeats: r.Repeats, Origins: r.Origins,
-		CausePhrase: r.CausePhrase, ReasonPhrase: r.ReasonPhrase, ConfinedTo: r.ConfinedTo,
+		CausePhrase: r.CausePhrase, ReasonPhrase: r.ReasonPhrase, ConfinedTo: r.ConfinedTo, Pace: r.Pace,
 	}
 }
 
@@ -246,5 +246,6 @@ func shallowService(s *api.Service) *api.Service {
 		RolloutId: s.RolloutId, Removed: s.Removed, CreatedAt: s.CreatedAt, UpdatedAt: s.UpdatedAt,
 		Run: s.Run, StableRelease: s.StableRelease, Addresses: s.Addresses, DeclaredRun: s.DeclaredRun,
 		EndedRuns: s.EndedRuns, Alerts: s.Alerts, ScheduleChangedAt: s.ScheduleChangedAt, Scale: s.Scale,
+		Tolerated: s.Tolerated,
 	}
 }

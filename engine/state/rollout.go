@@ -347,5 +347,6 @@ func shallowRollout(r *api.Rollout) *api.Rollout {
 		EndedAt: r.EndedAt, Journal: append(make([]*api.Op, 0, len(r.Journal)+1), r.Journal...), Phase: r.Phase,
 		Deadline: r.Deadline, Generation: r.Generation, FailedTasks: r.FailedTasks, From: r.From, To: r.To,
 		BundleHash: r.BundleHash, ApiVersion: r.ApiVersion, ParamsJson: r.ParamsJson, ReasonPhrase: r.ReasonPhrase,
+		Plain: r.Plain, Hurried: r.Hurried, HasRun: r.HasRun, Kept: r.Kept, FromRelease: r.FromRelease,
 	}
 }
