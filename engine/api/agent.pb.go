@@ -951,9 +951,12 @@ type Assignment struct {
 	Generations map[string]uint64 `protobuf:"bytes,23,rep,name=generations,proto3" json:"generations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The values of the secrets in its commands and sidecars (CommandSecrets), by name: not for disks and logs. The agent
 	// fills them into health checks and sidecars. In the task's own command and env, they are filled in already.
-	SecretValues  map[string]string `protobuf:"bytes,24,rep,name=secret_values,json=secretValues,proto3" json:"secret_values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SecretValues map[string]string `protobuf:"bytes,24,rep,name=secret_values,json=secretValues,proto3" json:"secret_values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// These two are stored with the task's log: Stack.created_at, which tells stacks of one name apart, and Task.run.
+	StackCreatedAt *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=stack_created_at,json=stackCreatedAt,proto3" json:"stack_created_at,omitempty"`
+	Run            uint64                 `protobuf:"varint,26,opt,name=run,proto3" json:"run,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Assignment) Reset() {
@@ -1145,6 +1148,20 @@ func (x *Assignment) GetSecretValues() map[string]string {
 		return x.SecretValues
 	}
 	return nil
+}
+
+func (x *Assignment) GetStackCreatedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StackCreatedAt
+	}
+	return nil
+}
+
+func (x *Assignment) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
 }
 
 // TaskNetwork is a network as one task joins it.
@@ -2149,6 +2166,7 @@ type Ask struct {
 	//	*Ask_Backups
 	//	*Ask_Target
 	//	*Ask_Load
+	//	*Ask_Logs
 	What          isAsk_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2315,6 +2333,15 @@ func (x *Ask) GetLoad() *LoadQuery {
 	return nil
 }
 
+func (x *Ask) GetLogs() *LogsQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_Logs); ok {
+			return x.Logs
+		}
+	}
+	return nil
+}
+
 type isAsk_What interface {
 	isAsk_What()
 }
@@ -2371,6 +2398,10 @@ type Ask_Load struct {
 	Load *LoadQuery `protobuf:"bytes,14,opt,name=load,proto3,oneof"`
 }
 
+type Ask_Logs struct {
+	Logs *LogsQuery `protobuf:"bytes,15,opt,name=logs,proto3,oneof"`
+}
+
 func (*Ask_Traffic) isAsk_What() {}
 
 func (*Ask_Check) isAsk_What() {}
@@ -2397,6 +2428,8 @@ func (*Ask_Target) isAsk_What() {}
 
 func (*Ask_Load) isAsk_What() {}
 
+func (*Ask_Logs) isAsk_What() {}
+
 type Answer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2411,6 +2444,7 @@ type Answer struct {
 	Images        []*NodeImage           `protobuf:"bytes,10,rep,name=images,proto3" json:"images,omitempty"`
 	BackupWork    []*BackupWork          `protobuf:"bytes,11,rep,name=backup_work,json=backupWork,proto3" json:"backup_work,omitempty"` // of the runs that the node works on now
 	Load          *LoadReport            `protobuf:"bytes,12,opt,name=load,proto3" json:"load,omitempty"`
+	Logs          []*LoggedTask          `protobuf:"bytes,13,rep,name=logs,proto3" json:"logs,omitempty"` // newest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2525,6 +2559,13 @@ func (x *Answer) GetBackupWork() []*BackupWork {
 func (x *Answer) GetLoad() *LoadReport {
 	if x != nil {
 		return x.Load
+	}
+	return nil
+}
+
+func (x *Answer) GetLogs() []*LoggedTask {
+	if x != nil {
+		return x.Logs
 	}
 	return nil
 }
@@ -4520,8 +4561,10 @@ type LogRequest struct {
 	Since        *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	// A stack or a service, by id: the requests that its routes took on this node, instead of the output of tasks. The
 	// agent confirms at once that it knows this, by a batch with `access`.
-	AccessOf      string     `protobuf:"bytes,6,opt,name=access_of,json=accessOf,proto3" json:"access_of,omitempty"`
-	Filter        *LogFilter `protobuf:"bytes,7,opt,name=filter,proto3" json:"filter,omitempty"`
+	AccessOf string     `protobuf:"bytes,6,opt,name=access_of,json=accessOf,proto3" json:"access_of,omitempty"`
+	Filter   *LogFilter `protobuf:"bytes,7,opt,name=filter,proto3" json:"filter,omitempty"`
+	// For each of task_ids, LoggedTask.created, because ids are reused. Empty: the tasks that have these ids now.
+	Created       []int64 `protobuf:"fixed64,8,rep,packed,name=created,proto3" json:"created,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4605,6 +4648,143 @@ func (x *LogRequest) GetFilter() *LogFilter {
 	return nil
 }
 
+func (x *LogRequest) GetCreated() []int64 {
+	if x != nil {
+		return x.Created
+	}
+	return nil
+}
+
+// LogsQuery lists the tasks whose logs a node has, in its runtimes or in its archive.
+type LogsQuery struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Of             string                 `protobuf:"bytes,1,opt,name=of,proto3" json:"of,omitempty"`                                                 // id of a stack, a service, a slot or a task
+	StackCreatedAt *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=stack_created_at,json=stackCreatedAt,proto3" json:"stack_created_at,omitempty"` // earlier stacks of that name are left out
+	Run            uint64                 `protobuf:"varint,3,opt,name=run,proto3" json:"run,omitempty"`                                              // of a job; 0: any
+	PerSlot        uint32                 `protobuf:"varint,4,opt,name=per_slot,json=perSlot,proto3" json:"per_slot,omitempty"`                       // only this many of each slot's newest tasks; 0: all
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *LogsQuery) Reset() {
+	*x = LogsQuery{}
+	mi := &file_engine_api_agent_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogsQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogsQuery) ProtoMessage() {}
+
+func (x *LogsQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogsQuery.ProtoReflect.Descriptor instead.
+func (*LogsQuery) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *LogsQuery) GetOf() string {
+	if x != nil {
+		return x.Of
+	}
+	return ""
+}
+
+func (x *LogsQuery) GetStackCreatedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StackCreatedAt
+	}
+	return nil
+}
+
+func (x *LogsQuery) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *LogsQuery) GetPerSlot() uint32 {
+	if x != nil {
+		return x.PerSlot
+	}
+	return 0
+}
+
+// LoggedTask is a task whose log a node has.
+type LoggedTask struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Created       int64                  `protobuf:"fixed64,2,opt,name=created,proto3" json:"created,omitempty"` // Task.created_at, in nanoseconds since 1970
+	Run           uint64                 `protobuf:"varint,3,opt,name=run,proto3" json:"run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoggedTask) Reset() {
+	*x = LoggedTask{}
+	mi := &file_engine_api_agent_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoggedTask) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoggedTask) ProtoMessage() {}
+
+func (x *LoggedTask) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoggedTask.ProtoReflect.Descriptor instead.
+func (*LoggedTask) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *LoggedTask) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *LoggedTask) GetCreated() int64 {
+	if x != nil {
+		return x.Created
+	}
+	return 0
+}
+
+func (x *LoggedTask) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
 // LogFilter selects lines of logs. Fields that are unset select all.
 type LogFilter struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4617,7 +4797,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4629,7 +4809,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4642,7 +4822,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -4675,7 +4855,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4687,7 +4867,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4700,7 +4880,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -4724,7 +4904,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4736,7 +4916,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4749,7 +4929,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -4806,7 +4986,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4818,7 +4998,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4831,7 +5011,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -4870,7 +5050,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4882,7 +5062,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4895,7 +5075,7 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
@@ -4963,7 +5143,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12)\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x13.orch.v1.AssignmentR\x05tasks\x12\x18\n" +
 	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x1e\n" +
-	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\x80\t\n" +
+	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\xec\t\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
@@ -4993,7 +5173,9 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"R\brevision\x12\x1e\n" +
 	"\aaliases\x18\x16 \x03(\tB\x04\x88\xb5\x18\vR\aaliases\x12L\n" +
 	"\vgenerations\x18\x17 \x03(\v2$.orch.v1.Assignment.GenerationsEntryB\x04\x88\xb5\x18\vR\vgenerations\x12P\n" +
-	"\rsecret_values\x18\x18 \x03(\v2%.orch.v1.Assignment.SecretValuesEntryB\x04\x88\xb5\x18\vR\fsecretValues\x1a9\n" +
+	"\rsecret_values\x18\x18 \x03(\v2%.orch.v1.Assignment.SecretValuesEntryB\x04\x88\xb5\x18\vR\fsecretValues\x12N\n" +
+	"\x10stack_created_at\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x0estackCreatedAt\x12\x1a\n" +
+	"\x03run\x18\x1a \x01(\x04B\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x03run\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -5123,7 +5305,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
 	"\rInFlightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xd6\x05\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x86\x06\n" +
 	"\x03Ask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\atraffic\x18\x02 \x01(\v2\x15.orch.v1.TrafficQueryH\x00R\atraffic\x12+\n" +
@@ -5139,8 +5321,9 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06images\x18\v \x01(\v2\x18.orch.v1.NodeImagesQueryB\x04\x88\xb5\x18\vH\x00R\x06images\x126\n" +
 	"\abackups\x18\f \x01(\v2\x14.orch.v1.BackupQueryB\x04\x88\xb5\x18\vH\x00R\abackups\x124\n" +
 	"\x06target\x18\r \x01(\v2\x14.orch.v1.TargetQueryB\x04\x88\xb5\x18\vH\x00R\x06target\x12.\n" +
-	"\x04load\x18\x0e \x01(\v2\x12.orch.v1.LoadQueryB\x04\x88\xb5\x18\vH\x00R\x04loadB\x06\n" +
-	"\x04what\"\x9d\x04\n" +
+	"\x04load\x18\x0e \x01(\v2\x12.orch.v1.LoadQueryB\x04\x88\xb5\x18\vH\x00R\x04load\x12.\n" +
+	"\x04logs\x18\x0f \x01(\v2\x12.orch.v1.LogsQueryB\x04\x88\xb5\x18\fH\x00R\x04logsB\x06\n" +
+	"\x04what\"\xcc\x04\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -5156,7 +5339,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	" \x03(\v2\x12.orch.v1.NodeImageB\x04\x88\xb5\x18\vR\x06images\x12:\n" +
 	"\vbackup_work\x18\v \x03(\v2\x13.orch.v1.BackupWorkB\x04\x88\xb5\x18\vR\n" +
 	"backupWork\x12-\n" +
-	"\x04load\x18\f \x01(\v2\x13.orch.v1.LoadReportB\x04\x88\xb5\x18\vR\x04load\"<\n" +
+	"\x04load\x18\f \x01(\v2\x13.orch.v1.LoadReportB\x04\x88\xb5\x18\vR\x04load\x12-\n" +
+	"\x04logs\x18\r \x03(\v2\x13.orch.v1.LoggedTaskB\x04\x88\xb5\x18\fR\x04logs\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"c\n" +
@@ -5331,7 +5515,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1b\n" +
 	"\texit_code\x18\x02 \x01(\x05R\bexitCode\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\tR\x06output\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"\xfe\x01\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"\x9e\x02\n" +
 	"\n" +
 	"LogRequest\x12\"\n" +
 	"\fsubscription\x18\x01 \x01(\tR\fsubscription\x12\x19\n" +
@@ -5340,7 +5524,18 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04tail\x18\x04 \x01(\x05R\x04tail\x120\n" +
 	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
 	"\taccess_of\x18\x06 \x01(\tB\x04\x88\xb5\x18\x06R\baccessOf\x120\n" +
-	"\x06filter\x18\a \x01(\v2\x12.orch.v1.LogFilterB\x04\x88\xb5\x18\tR\x06filter\"g\n" +
+	"\x06filter\x18\a \x01(\v2\x12.orch.v1.LogFilterB\x04\x88\xb5\x18\tR\x06filter\x12\x1e\n" +
+	"\acreated\x18\b \x03(\x10B\x04\x88\xb5\x18\fR\acreated\"\xa6\x01\n" +
+	"\tLogsQuery\x12\x14\n" +
+	"\x02of\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x02of\x12J\n" +
+	"\x10stack_created_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\x0estackCreatedAt\x12\x16\n" +
+	"\x03run\x18\x03 \x01(\x04B\x04\x88\xb5\x18\fR\x03run\x12\x1f\n" +
+	"\bper_slot\x18\x04 \x01(\rB\x04\x88\xb5\x18\fR\aperSlot\"Z\n" +
+	"\n" +
+	"LoggedTask\x12\x14\n" +
+	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x02id\x12\x1e\n" +
+	"\acreated\x18\x02 \x01(\x10B\x04\x88\xb5\x18\fR\acreated\x12\x16\n" +
+	"\x03run\x18\x03 \x01(\x04B\x04\x88\xb5\x18\fR\x03run\"g\n" +
 	"\tLogFilter\x120\n" +
 	"\x05until\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x12\n" +
 	"\x04grep\x18\x02 \x01(\tR\x04grep\x12\x14\n" +
@@ -5376,7 +5571,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -5426,179 +5621,185 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*ExecRequest)(nil),           // 45: orch.v1.ExecRequest
 	(*ExecResult)(nil),            // 46: orch.v1.ExecResult
 	(*LogRequest)(nil),            // 47: orch.v1.LogRequest
-	(*LogFilter)(nil),             // 48: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 49: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 50: orch.v1.LogBatch
-	(*LogLine)(nil),               // 51: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 52: orch.v1.PublishLogsResponse
-	nil,                           // 53: orch.v1.Assignment.LabelsEntry
-	nil,                           // 54: orch.v1.Assignment.GenerationsEntry
-	nil,                           // 55: orch.v1.Assignment.SecretValuesEntry
-	nil,                           // 56: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 57: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 58: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 59: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 60: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 61: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 62: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 63: orch.v1.BackupReport
-	(*Wake)(nil),                  // 64: orch.v1.Wake
-	(*TaskStatus)(nil),            // 65: orch.v1.TaskStatus
-	(*Membership)(nil),            // 66: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 67: google.protobuf.Duration
-	(TaskDesired)(0),              // 68: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 69: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 70: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 71: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 72: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 73: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 74: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 75: orch.v1.Tracing
-	(*Maintenance)(nil),           // 76: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 77: orch.v1.RouteSpec
-	(*HostPort)(nil),              // 78: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 79: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 80: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 81: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 82: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 83: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 84: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 85: orch.v1.LoadQuery
-	(*VolumeWork)(nil),            // 86: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 87: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 88: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 89: orch.v1.LoadReport
-	(*Volume)(nil),                // 90: orch.v1.Volume
-	(*BackupRun)(nil),             // 91: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 92: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 93: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 94: orch.v1.HealthCheck
+	(*LogsQuery)(nil),             // 48: orch.v1.LogsQuery
+	(*LoggedTask)(nil),            // 49: orch.v1.LoggedTask
+	(*LogFilter)(nil),             // 50: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 51: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 52: orch.v1.LogBatch
+	(*LogLine)(nil),               // 53: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 54: orch.v1.PublishLogsResponse
+	nil,                           // 55: orch.v1.Assignment.LabelsEntry
+	nil,                           // 56: orch.v1.Assignment.GenerationsEntry
+	nil,                           // 57: orch.v1.Assignment.SecretValuesEntry
+	nil,                           // 58: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 59: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 60: orch.v1.EndpointService.ConfigsEntry
+	nil,                           // 61: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 62: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 63: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 64: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 65: orch.v1.BackupReport
+	(*Wake)(nil),                  // 66: orch.v1.Wake
+	(*TaskStatus)(nil),            // 67: orch.v1.TaskStatus
+	(*Membership)(nil),            // 68: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 69: google.protobuf.Duration
+	(TaskDesired)(0),              // 70: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 71: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 72: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 73: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 74: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 75: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 76: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 77: orch.v1.Tracing
+	(*Maintenance)(nil),           // 78: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 79: orch.v1.RouteSpec
+	(*HostPort)(nil),              // 80: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 81: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 82: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 83: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 84: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 85: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 86: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 87: orch.v1.LoadQuery
+	(*VolumeWork)(nil),            // 88: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 89: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 90: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 91: orch.v1.LoadReport
+	(*Volume)(nil),                // 92: orch.v1.Volume
+	(*BackupRun)(nil),             // 93: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 94: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 95: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 96: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	61,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	62,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	63,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	64,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
 	46,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	18,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
 	20,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
 	25,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	63,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	64,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	62,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	65,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	65,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	66,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	64,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	67,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	8,   // 15: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
 	47,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	49,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	51,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	66,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	68,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
 	45,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	19,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	11,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
 	24,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
 	26,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	67,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	69,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	68,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	69,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	70,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	71,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
 	44,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	10,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	70,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	53,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	71,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	72,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	72,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	65,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	54,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
-	55,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	73,  // 40: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
-	16,  // 41: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
-	17,  // 42: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
-	15,  // 43: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
-	14,  // 44: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
-	13,  // 45: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	74,  // 46: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
-	4,   // 47: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
-	12,  // 48: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	75,  // 49: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	76,  // 50: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	71,  // 51: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	56,  // 52: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	77,  // 53: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	57,  // 54: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	58,  // 55: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	78,  // 56: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	59,  // 57: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	60,  // 58: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	30,  // 59: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	42,  // 60: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	28,  // 61: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	22,  // 62: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	21,  // 63: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	79,  // 64: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	32,  // 65: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	80,  // 66: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	81,  // 67: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	82,  // 68: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	83,  // 69: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	84,  // 70: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	85,  // 71: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	31,  // 72: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	43,  // 73: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	29,  // 74: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	23,  // 75: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	37,  // 76: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	86,  // 77: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	87,  // 78: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	88,  // 79: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	89,  // 80: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	72,  // 81: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	90,  // 82: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	23,  // 83: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	86,  // 84: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	27,  // 85: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	91,  // 86: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	92,  // 87: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 88: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 89: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	67,  // 90: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	93,  // 91: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	94,  // 92: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	67,  // 93: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	67,  // 94: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	72,  // 95: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	67,  // 96: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	72,  // 97: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	35,  // 98: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	36,  // 99: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	72,  // 100: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	38,  // 101: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	40,  // 102: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	33,  // 103: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	41,  // 104: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	34,  // 105: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	39,  // 106: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	33,  // 107: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	72,  // 108: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	67,  // 109: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	72,  // 110: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	48,  // 111: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	72,  // 112: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	51,  // 113: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	72,  // 114: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 115: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	50,  // 116: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 117: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	52,  // 118: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	117, // [117:119] is the sub-list for method output_type
-	115, // [115:117] is the sub-list for method input_type
-	115, // [115:115] is the sub-list for extension type_name
-	115, // [115:115] is the sub-list for extension extendee
-	0,   // [0:115] is the sub-list for field type_name
+	72,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	55,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	73,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	74,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	74,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	67,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	56,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
+	57,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
+	74,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	75,  // 41: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	16,  // 42: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
+	17,  // 43: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
+	15,  // 44: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
+	14,  // 45: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
+	13,  // 46: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
+	76,  // 47: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	4,   // 48: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
+	12,  // 49: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
+	77,  // 50: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	78,  // 51: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	73,  // 52: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	58,  // 53: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	79,  // 54: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	59,  // 55: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	60,  // 56: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	80,  // 57: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	61,  // 58: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	62,  // 59: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	30,  // 60: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	42,  // 61: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	28,  // 62: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	22,  // 63: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	21,  // 64: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	81,  // 65: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	32,  // 66: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	82,  // 67: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	83,  // 68: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	84,  // 69: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	85,  // 70: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	86,  // 71: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	87,  // 72: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	48,  // 73: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	31,  // 74: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	43,  // 75: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	29,  // 76: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	23,  // 77: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	37,  // 78: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	88,  // 79: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	89,  // 80: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	90,  // 81: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	91,  // 82: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	49,  // 83: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	74,  // 84: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	92,  // 85: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	23,  // 86: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	88,  // 87: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	27,  // 88: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	93,  // 89: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	94,  // 90: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 91: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 92: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	69,  // 93: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	95,  // 94: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	96,  // 95: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	69,  // 96: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	69,  // 97: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	74,  // 98: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	69,  // 99: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	74,  // 100: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	35,  // 101: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	36,  // 102: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	74,  // 103: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	38,  // 104: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	40,  // 105: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	33,  // 106: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	41,  // 107: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	34,  // 108: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	39,  // 109: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	33,  // 110: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	74,  // 111: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	69,  // 112: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	74,  // 113: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	50,  // 114: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	74,  // 115: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	74,  // 116: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	53,  // 117: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	74,  // 118: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 119: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	52,  // 120: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 121: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	54,  // 122: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	121, // [121:123] is the sub-list for method output_type
+	119, // [119:121] is the sub-list for method input_type
+	119, // [119:119] is the sub-list for extension type_name
+	119, // [119:119] is the sub-list for extension extendee
+	0,   // [0:119] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -5660,6 +5861,7 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Backups)(nil),
 		(*Ask_Target)(nil),
 		(*Ask_Load)(nil),
+		(*Ask_Logs)(nil),
 	}
 	file_engine_api_agent_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
@@ -5668,7 +5870,7 @@ func file_engine_api_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   61,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

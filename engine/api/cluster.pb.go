@@ -5754,6 +5754,86 @@ func (x *LogsRequest) GetNode() string {
 	return ""
 }
 
+type SetLogArchiveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Size          *uint64                `protobuf:"varint,1,opt,name=size,proto3,oneof" json:"size,omitempty"` // bytes on each node, required; 0: nothing is kept
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLogArchiveRequest) Reset() {
+	*x = SetLogArchiveRequest{}
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLogArchiveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLogArchiveRequest) ProtoMessage() {}
+
+func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLogArchiveRequest.ProtoReflect.Descriptor instead.
+func (*SetLogArchiveRequest) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *SetLogArchiveRequest) GetSize() uint64 {
+	if x != nil && x.Size != nil {
+		return *x.Size
+	}
+	return 0
+}
+
+type SetLogArchiveResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLogArchiveResponse) Reset() {
+	*x = SetLogArchiveResponse{}
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLogArchiveResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLogArchiveResponse) ProtoMessage() {}
+
+func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLogArchiveResponse.ProtoReflect.Descriptor instead.
+func (*SetLogArchiveResponse) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+}
+
 type PreviewLossRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -5763,7 +5843,7 @@ type PreviewLossRequest struct {
 
 func (x *PreviewLossRequest) Reset() {
 	*x = PreviewLossRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5775,7 +5855,7 @@ func (x *PreviewLossRequest) String() string {
 func (*PreviewLossRequest) ProtoMessage() {}
 
 func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5788,7 +5868,7 @@ func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossRequest.ProtoReflect.Descriptor instead.
 func (*PreviewLossRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PreviewLossRequest) GetNode() string {
@@ -5809,7 +5889,7 @@ type PreviewLossResponse struct {
 
 func (x *PreviewLossResponse) Reset() {
 	*x = PreviewLossResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5821,7 +5901,7 @@ func (x *PreviewLossResponse) String() string {
 func (*PreviewLossResponse) ProtoMessage() {}
 
 func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5834,7 +5914,7 @@ func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossResponse.ProtoReflect.Descriptor instead.
 func (*PreviewLossResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PreviewLossResponse) GetTasks() []*PlannedTask {
@@ -5867,7 +5947,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5879,7 +5959,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5892,7 +5972,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -5917,7 +5997,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5929,7 +6009,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5942,7 +6022,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Explanation) GetService() string {
@@ -5991,7 +6071,7 @@ type DependencyStatus struct {
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6003,7 +6083,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6016,7 +6096,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -6054,7 +6134,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6066,7 +6146,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6079,7 +6159,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -6128,7 +6208,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6140,7 +6220,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6153,7 +6233,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -6180,7 +6260,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6192,7 +6272,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6205,7 +6285,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -6234,7 +6314,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6246,7 +6326,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6259,7 +6339,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -6299,7 +6379,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6311,7 +6391,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6324,7 +6404,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -6343,7 +6423,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6355,7 +6435,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6368,7 +6448,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -6392,7 +6472,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6404,7 +6484,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6417,7 +6497,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -6470,7 +6550,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6482,7 +6562,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6495,7 +6575,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -6529,7 +6609,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6541,7 +6621,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6554,7 +6634,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -6594,7 +6674,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6606,7 +6686,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6619,7 +6699,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -6724,7 +6804,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6736,7 +6816,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6749,7 +6829,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -6782,7 +6862,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6794,7 +6874,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6807,7 +6887,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -6825,7 +6905,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6837,7 +6917,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6850,7 +6930,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 type ListSecretsResponse struct {
@@ -6862,7 +6942,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6874,7 +6954,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6887,7 +6967,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -6906,7 +6986,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6918,7 +6998,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6931,7 +7011,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -6950,7 +7030,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6962,7 +7042,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6975,7 +7055,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -6994,7 +7074,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7006,7 +7086,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7019,7 +7099,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -7037,7 +7117,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7049,7 +7129,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7062,7 +7142,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 type RotateSecretRequest struct {
@@ -7080,7 +7160,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7092,7 +7172,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7105,7 +7185,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -7154,7 +7234,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7166,7 +7246,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7179,7 +7259,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -7213,7 +7293,7 @@ type StartSecretRotationRequest struct {
 
 func (x *StartSecretRotationRequest) Reset() {
 	*x = StartSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7225,7 +7305,7 @@ func (x *StartSecretRotationRequest) String() string {
 func (*StartSecretRotationRequest) ProtoMessage() {}
 
 func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7238,7 +7318,7 @@ func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *StartSecretRotationRequest) GetName() string {
@@ -7264,7 +7344,7 @@ type StartSecretRotationResponse struct {
 
 func (x *StartSecretRotationResponse) Reset() {
 	*x = StartSecretRotationResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7276,7 +7356,7 @@ func (x *StartSecretRotationResponse) String() string {
 func (*StartSecretRotationResponse) ProtoMessage() {}
 
 func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7289,7 +7369,7 @@ func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationResponse.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *StartSecretRotationResponse) GetRotation() *SecretRotation {
@@ -7308,7 +7388,7 @@ type WatchSecretRotationRequest struct {
 
 func (x *WatchSecretRotationRequest) Reset() {
 	*x = WatchSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7320,7 +7400,7 @@ func (x *WatchSecretRotationRequest) String() string {
 func (*WatchSecretRotationRequest) ProtoMessage() {}
 
 func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7333,7 +7413,7 @@ func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*WatchSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *WatchSecretRotationRequest) GetName() string {
@@ -7353,7 +7433,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7365,7 +7445,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7378,7 +7458,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *SecretRotationStatus) GetRotation() *SecretRotation {
@@ -7404,7 +7484,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7416,7 +7496,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7429,7 +7509,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -7450,7 +7530,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7462,7 +7542,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7475,7 +7555,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -7512,7 +7592,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7524,7 +7604,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7537,7 +7617,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -7584,7 +7664,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7596,7 +7676,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7609,7 +7689,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -7630,7 +7710,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7642,7 +7722,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7655,7 +7735,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -7687,7 +7767,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7699,7 +7779,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7712,7 +7792,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 type RebalanceRequest struct {
@@ -7725,7 +7805,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7737,7 +7817,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7750,7 +7830,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -7777,7 +7857,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7789,7 +7869,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7802,7 +7882,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -7833,7 +7913,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7845,7 +7925,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7858,7 +7938,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Move) GetTaskId() string {
@@ -7907,7 +7987,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7919,7 +7999,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7932,7 +8012,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -7967,7 +8047,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7979,7 +8059,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7992,7 +8072,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -8031,7 +8111,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8043,7 +8123,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8056,7 +8136,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -8116,7 +8196,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8128,7 +8208,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8141,7 +8221,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 type RotateCAResponse struct {
@@ -8152,7 +8232,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8164,7 +8244,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8177,7 +8257,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 type AutolockRequest struct {
@@ -8190,7 +8270,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8202,7 +8282,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8215,7 +8295,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -8241,7 +8321,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8253,7 +8333,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8266,7 +8346,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -8284,7 +8364,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8296,7 +8376,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8309,7 +8389,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 type UnlockKeyResponse struct {
@@ -8321,7 +8401,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8333,7 +8413,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8346,7 +8426,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -8369,7 +8449,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8381,7 +8461,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8394,7 +8474,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -8446,7 +8526,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8458,7 +8538,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8471,7 +8551,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -8524,7 +8604,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8536,7 +8616,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8549,7 +8629,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -8567,7 +8647,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8579,7 +8659,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8592,7 +8672,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -8646,7 +8726,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8658,7 +8738,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8671,7 +8751,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -8689,7 +8769,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8701,7 +8781,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8714,7 +8794,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 type RenewOperatorRequest struct {
@@ -8726,7 +8806,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8738,7 +8818,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8751,7 +8831,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -8778,7 +8858,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8790,7 +8870,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8803,7 +8883,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -8879,7 +8959,7 @@ type ChangeAllowanceRequest struct {
 
 func (x *ChangeAllowanceRequest) Reset() {
 	*x = ChangeAllowanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8891,7 +8971,7 @@ func (x *ChangeAllowanceRequest) String() string {
 func (*ChangeAllowanceRequest) ProtoMessage() {}
 
 func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8904,7 +8984,7 @@ func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAllowanceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeAllowanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ChangeAllowanceRequest) GetHolder() string {
@@ -8971,7 +9051,7 @@ type ListAllowancesRequest struct {
 
 func (x *ListAllowancesRequest) Reset() {
 	*x = ListAllowancesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8983,7 +9063,7 @@ func (x *ListAllowancesRequest) String() string {
 func (*ListAllowancesRequest) ProtoMessage() {}
 
 func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8996,7 +9076,7 @@ func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesRequest.ProtoReflect.Descriptor instead.
 func (*ListAllowancesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 type ListAllowancesResponse struct {
@@ -9008,7 +9088,7 @@ type ListAllowancesResponse struct {
 
 func (x *ListAllowancesResponse) Reset() {
 	*x = ListAllowancesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9020,7 +9100,7 @@ func (x *ListAllowancesResponse) String() string {
 func (*ListAllowancesResponse) ProtoMessage() {}
 
 func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9033,7 +9113,7 @@ func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesResponse.ProtoReflect.Descriptor instead.
 func (*ListAllowancesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListAllowancesResponse) GetAllowances() []*Allowance {
@@ -9053,7 +9133,7 @@ type PutCiRuleRequest struct {
 
 func (x *PutCiRuleRequest) Reset() {
 	*x = PutCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9065,7 +9145,7 @@ func (x *PutCiRuleRequest) String() string {
 func (*PutCiRuleRequest) ProtoMessage() {}
 
 func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9078,7 +9158,7 @@ func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*PutCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *PutCiRuleRequest) GetRule() *CiRule {
@@ -9103,7 +9183,7 @@ type ListCiRulesRequest struct {
 
 func (x *ListCiRulesRequest) Reset() {
 	*x = ListCiRulesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9115,7 +9195,7 @@ func (x *ListCiRulesRequest) String() string {
 func (*ListCiRulesRequest) ProtoMessage() {}
 
 func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9128,7 +9208,7 @@ func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListCiRulesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 type ListCiRulesResponse struct {
@@ -9140,7 +9220,7 @@ type ListCiRulesResponse struct {
 
 func (x *ListCiRulesResponse) Reset() {
 	*x = ListCiRulesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9152,7 +9232,7 @@ func (x *ListCiRulesResponse) String() string {
 func (*ListCiRulesResponse) ProtoMessage() {}
 
 func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9165,7 +9245,7 @@ func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListCiRulesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListCiRulesResponse) GetRules() []*CiRule {
@@ -9184,7 +9264,7 @@ type DeleteCiRuleRequest struct {
 
 func (x *DeleteCiRuleRequest) Reset() {
 	*x = DeleteCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9196,7 +9276,7 @@ func (x *DeleteCiRuleRequest) String() string {
 func (*DeleteCiRuleRequest) ProtoMessage() {}
 
 func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9209,7 +9289,7 @@ func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *DeleteCiRuleRequest) GetName() string {
@@ -9227,7 +9307,7 @@ type DeleteCiRuleResponse struct {
 
 func (x *DeleteCiRuleResponse) Reset() {
 	*x = DeleteCiRuleResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9239,7 +9319,7 @@ func (x *DeleteCiRuleResponse) String() string {
 func (*DeleteCiRuleResponse) ProtoMessage() {}
 
 func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9252,7 +9332,7 @@ func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 type ListOperatorsRequest struct {
@@ -9263,7 +9343,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9275,7 +9355,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9288,7 +9368,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 type ListOperatorsResponse struct {
@@ -9300,7 +9380,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9312,7 +9392,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9325,7 +9405,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -9344,7 +9424,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9356,7 +9436,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9369,7 +9449,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -9387,7 +9467,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9399,7 +9479,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9412,7 +9492,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 type BackupRequest struct {
@@ -9423,7 +9503,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9435,7 +9515,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9448,7 +9528,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 type BackupChunk struct {
@@ -9460,7 +9540,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9472,7 +9552,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9485,7 +9565,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -9503,7 +9583,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9515,7 +9595,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9528,7 +9608,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 type ListRoutesResponse struct {
@@ -9540,7 +9620,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9552,7 +9632,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9565,7 +9645,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -9593,7 +9673,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9605,7 +9685,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9618,7 +9698,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -9701,7 +9781,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9713,7 +9793,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9726,7 +9806,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -9801,7 +9881,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9813,7 +9893,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9826,7 +9906,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -9844,7 +9924,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9856,7 +9936,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9869,7 +9949,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 type RenewRouteRequest struct {
@@ -9881,7 +9961,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9893,7 +9973,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9906,7 +9986,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -9924,7 +10004,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9936,7 +10016,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9949,7 +10029,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 type AuditRequest struct {
@@ -9962,7 +10042,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9974,7 +10054,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9987,7 +10067,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -10013,7 +10093,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10025,7 +10105,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10038,7 +10118,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -10063,7 +10143,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10075,7 +10155,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10088,7 +10168,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -10148,7 +10228,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10160,7 +10240,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10173,7 +10253,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 type ListWebhooksRequest struct {
@@ -10184,7 +10264,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10196,7 +10276,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10209,7 +10289,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 type ListWebhooksResponse struct {
@@ -10221,7 +10301,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10233,7 +10313,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10246,7 +10326,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -10265,7 +10345,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10277,7 +10357,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10290,7 +10370,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -10308,7 +10388,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10320,7 +10400,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10333,7 +10413,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 type TestWebhookRequest struct {
@@ -10345,7 +10425,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10357,7 +10437,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10370,7 +10450,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -10388,7 +10468,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10400,7 +10480,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10413,7 +10493,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 type SetMaintenanceRequest struct {
@@ -10428,7 +10508,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10440,7 +10520,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10453,7 +10533,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -10494,7 +10574,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10506,7 +10586,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10519,7 +10599,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -10544,7 +10624,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10556,7 +10636,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10569,7 +10649,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -10583,7 +10663,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10595,7 +10675,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10608,7 +10688,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -10648,7 +10728,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10660,7 +10740,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10673,7 +10753,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -10755,7 +10835,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10767,7 +10847,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10780,7 +10860,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -10799,7 +10879,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10811,7 +10891,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10824,7 +10904,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -11331,7 +11411,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06access\x18\n" +
 	" \x01(\bR\x06access\x12*\n" +
 	"\x06filter\x18\v \x01(\v2\x12.orch.v1.LogFilterR\x06filter\x12\x12\n" +
-	"\x04node\x18\f \x01(\tR\x04node\"(\n" +
+	"\x04node\x18\f \x01(\tR\x04node\"8\n" +
+	"\x14SetLogArchiveRequest\x12\x17\n" +
+	"\x04size\x18\x01 \x01(\x04H\x00R\x04size\x88\x01\x01B\a\n" +
+	"\x05_size\"\x17\n" +
+	"\x15SetLogArchiveResponse\"(\n" +
 	"\x12PreviewLossRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"\x8f\x01\n" +
 	"\x13PreviewLossResponse\x12*\n" +
@@ -11669,7 +11753,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\x97Q\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\x96R\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
@@ -11772,7 +11856,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06cancel\x12\bjob $job\x12P\n" +
 	"\fWatchRollout\x12\x1c.orch.v1.WatchRolloutRequest\x1a\x16.orch.v1.RolloutStatus\"\bҵ\x18\x04\b\x02\x10\x010\x01\x12[\n" +
 	"\x0ePreviewRollout\x12\x1e.orch.v1.PreviewRolloutRequest\x1a\x1f.orch.v1.PreviewRolloutResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
-	"\x04Logs\x12\x14.orch.v1.LogsRequest\x1a\x11.orch.v1.LogBatch\"\bҵ\x18\x04\b\x02\x10\x010\x01\x12<\n" +
+	"\x04Logs\x12\x14.orch.v1.LogsRequest\x1a\x11.orch.v1.LogBatch\"\bҵ\x18\x04\b\x02\x10\x010\x01\x12}\n" +
+	"\rSetLogArchive\x12\x1d.orch.v1.SetLogArchiveRequest\x1a\x1e.orch.v1.SetLogArchiveResponse\"-ҵ\x18)\b\x04\x1a%\n" +
+	"\x06change\x12\x1bthe size of the log archive\x12<\n" +
 	"\x06Events\x12\x16.orch.v1.EventsRequest\x1a\x0e.orch.v1.Event\"\bҵ\x18\x04\b\x02\x10\x010\x01\x12D\n" +
 	"\x06Tunnel\x12\x14.orch.v1.TunnelFrame\x1a\x14.orch.v1.TunnelFrame\"\n" +
 	"ҵ\x18\x06\b\x030\x018\x01(\x010\x01\x12d\n" +
@@ -11872,7 +11958,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 186)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 188)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
@@ -11953,390 +12039,392 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*SlotStatus)(nil),                  // 76: orch.v1.SlotStatus
 	(*Signal)(nil),                      // 77: orch.v1.Signal
 	(*LogsRequest)(nil),                 // 78: orch.v1.LogsRequest
-	(*PreviewLossRequest)(nil),          // 79: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),         // 80: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),              // 81: orch.v1.ExplainRequest
-	(*Explanation)(nil),                 // 82: orch.v1.Explanation
-	(*DependencyStatus)(nil),            // 83: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),             // 84: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                     // 85: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),          // 86: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),         // 87: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),          // 88: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),         // 89: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                // 90: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),        // 91: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),               // 92: orch.v1.EventsRequest
-	(*Event)(nil),                       // 93: orch.v1.Event
-	(*PutSecretRequest)(nil),            // 94: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),           // 95: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),          // 96: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),         // 97: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),         // 98: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),        // 99: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),         // 100: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),        // 101: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),         // 102: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),        // 103: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),  // 104: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil), // 105: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),  // 106: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),        // 107: orch.v1.SecretRotationStatus
-	(*InspectNodeRequest)(nil),          // 108: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),         // 109: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),           // 110: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),          // 111: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),           // 112: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),          // 113: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),            // 114: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 115: orch.v1.RebalanceResponse
-	(*Move)(nil),                        // 116: orch.v1.Move
-	(*CreateTokenRequest)(nil),          // 117: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),         // 118: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                // 119: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),             // 120: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),            // 121: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),             // 122: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),            // 123: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),            // 124: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),           // 125: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),          // 126: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                // 127: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),             // 128: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                   // 129: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),             // 130: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),            // 131: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),        // 132: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),         // 133: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),      // 134: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),       // 135: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),      // 136: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),            // 137: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),          // 138: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),         // 139: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),         // 140: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),        // 141: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),        // 142: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),       // 143: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),       // 144: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),      // 145: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),               // 146: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                 // 147: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),           // 148: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),          // 149: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                 // 150: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),           // 151: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),           // 152: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),          // 153: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),           // 154: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),          // 155: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                // 156: orch.v1.AuditRequest
-	(*AuditResponse)(nil),               // 157: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),           // 158: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),          // 159: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),         // 160: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),        // 161: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),        // 162: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),       // 163: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),          // 164: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),         // 165: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),       // 166: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),      // 167: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),     // 168: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),         // 169: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),     // 170: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),      // 171: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),     // 172: orch.v1.CreateLoginLinkResponse
-	nil,                                 // 173: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                 // 174: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                 // 175: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 176: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 177: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 178: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 179: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 180: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 181: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 182: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 183: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 184: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 185: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 186: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 187: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 188: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 189: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 190: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                 // 191: orch.v1.BuiltImages
-	(*Change)(nil),                      // 192: orch.v1.Change
-	(*StackSpec)(nil),                   // 193: orch.v1.StackSpec
-	(*Reach)(nil),                       // 194: orch.v1.Reach
-	(*Source)(nil),                      // 195: orch.v1.Source
-	(*Image)(nil),                       // 196: orch.v1.Image
-	(*Op)(nil),                          // 197: orch.v1.Op
-	(*Volume)(nil),                      // 198: orch.v1.Volume
-	(*Rollout)(nil),                     // 199: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 200: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 201: orch.v1.AutoscaleSpec
-	(*Release)(nil),                     // 202: orch.v1.Release
-	(*Task)(nil),                        // 203: orch.v1.Task
-	(*SidecarStatus)(nil),               // 204: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 205: orch.v1.Node
-	(*Network)(nil),                     // 206: orch.v1.Network
-	(*Finding)(nil),                     // 207: orch.v1.Finding
-	(*Backup)(nil),                      // 208: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 209: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 210: orch.v1.BackupWork
-	(*Service)(nil),                     // 211: orch.v1.Service
-	(*Slot)(nil),                        // 212: orch.v1.Slot
-	(*Scale)(nil),                       // 213: orch.v1.Scale
-	(*Load)(nil),                        // 214: orch.v1.Load
-	(*LoadHistory)(nil),                 // 215: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 216: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 217: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 218: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 219: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 220: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 221: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 222: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 223: orch.v1.SecretRotation
-	(*Phrase)(nil),                      // 224: orch.v1.Phrase
-	(*Peer)(nil),                        // 225: orch.v1.Peer
-	(*LoginSettings)(nil),               // 226: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 227: orch.v1.Allowance
-	(*CiRule)(nil),                      // 228: orch.v1.CiRule
-	(*Operator)(nil),                    // 229: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 230: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 231: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 232: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 233: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 234: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 235: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 236: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 237: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 238: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 239: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 240: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 241: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 242: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 243: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 244: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 245: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 246: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 247: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 248: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 249: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 250: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 251: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 252: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 253: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 254: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 255: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 256: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 257: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 258: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 259: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 260: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 261: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 262: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 263: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 264: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 265: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 266: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 267: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 268: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 269: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 270: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 271: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 272: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 273: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 274: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 275: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 276: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 277: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 278: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 279: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 280: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 281: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 282: orch.v1.Membership
+	(*SetLogArchiveRequest)(nil),        // 79: orch.v1.SetLogArchiveRequest
+	(*SetLogArchiveResponse)(nil),       // 80: orch.v1.SetLogArchiveResponse
+	(*PreviewLossRequest)(nil),          // 81: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),         // 82: orch.v1.PreviewLossResponse
+	(*ExplainRequest)(nil),              // 83: orch.v1.ExplainRequest
+	(*Explanation)(nil),                 // 84: orch.v1.Explanation
+	(*DependencyStatus)(nil),            // 85: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),             // 86: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                     // 87: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),          // 88: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),         // 89: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),          // 90: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),         // 91: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                // 92: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),        // 93: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),               // 94: orch.v1.EventsRequest
+	(*Event)(nil),                       // 95: orch.v1.Event
+	(*PutSecretRequest)(nil),            // 96: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),           // 97: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),          // 98: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),         // 99: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),         // 100: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),        // 101: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),         // 102: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),        // 103: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),         // 104: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),        // 105: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),  // 106: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil), // 107: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),  // 108: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),        // 109: orch.v1.SecretRotationStatus
+	(*InspectNodeRequest)(nil),          // 110: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),         // 111: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),           // 112: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),          // 113: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),           // 114: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),          // 115: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),            // 116: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),           // 117: orch.v1.RebalanceResponse
+	(*Move)(nil),                        // 118: orch.v1.Move
+	(*CreateTokenRequest)(nil),          // 119: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),         // 120: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                // 121: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),             // 122: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),            // 123: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),             // 124: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),            // 125: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),            // 126: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),           // 127: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),          // 128: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                // 129: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),             // 130: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                   // 131: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),             // 132: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),            // 133: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),        // 134: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),         // 135: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),      // 136: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),       // 137: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),      // 138: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),            // 139: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),          // 140: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),         // 141: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),         // 142: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),        // 143: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),        // 144: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),       // 145: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),       // 146: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),      // 147: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),               // 148: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                 // 149: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),           // 150: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),          // 151: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                 // 152: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),           // 153: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),           // 154: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),          // 155: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),           // 156: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),          // 157: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                // 158: orch.v1.AuditRequest
+	(*AuditResponse)(nil),               // 159: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),           // 160: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),          // 161: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),         // 162: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),        // 163: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),        // 164: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),       // 165: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),          // 166: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),         // 167: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),       // 168: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),      // 169: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),     // 170: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),         // 171: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),     // 172: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),      // 173: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),     // 174: orch.v1.CreateLoginLinkResponse
+	nil,                                 // 175: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                 // 176: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                 // 177: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                 // 178: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                 // 179: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                 // 180: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                 // 181: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                 // 182: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                 // 183: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                 // 184: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                 // 185: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                 // 186: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                 // 187: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                     // 188: orch.v1.Cluster
+	(*durationpb.Duration)(nil),         // 189: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),       // 190: google.protobuf.Timestamp
+	(*Bundle)(nil),                      // 191: orch.v1.Bundle
+	(*GivenSecret)(nil),                 // 192: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                 // 193: orch.v1.BuiltImages
+	(*Change)(nil),                      // 194: orch.v1.Change
+	(*StackSpec)(nil),                   // 195: orch.v1.StackSpec
+	(*Reach)(nil),                       // 196: orch.v1.Reach
+	(*Source)(nil),                      // 197: orch.v1.Source
+	(*Image)(nil),                       // 198: orch.v1.Image
+	(*Op)(nil),                          // 199: orch.v1.Op
+	(*Volume)(nil),                      // 200: orch.v1.Volume
+	(*Rollout)(nil),                     // 201: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 202: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 203: orch.v1.AutoscaleSpec
+	(*Release)(nil),                     // 204: orch.v1.Release
+	(*Task)(nil),                        // 205: orch.v1.Task
+	(*SidecarStatus)(nil),               // 206: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 207: orch.v1.Node
+	(*Network)(nil),                     // 208: orch.v1.Network
+	(*Finding)(nil),                     // 209: orch.v1.Finding
+	(*Backup)(nil),                      // 210: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 211: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 212: orch.v1.BackupWork
+	(*Service)(nil),                     // 213: orch.v1.Service
+	(*Slot)(nil),                        // 214: orch.v1.Slot
+	(*Scale)(nil),                       // 215: orch.v1.Scale
+	(*Load)(nil),                        // 216: orch.v1.Load
+	(*LoadHistory)(nil),                 // 217: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 218: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 219: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 220: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 221: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 222: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 223: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 224: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 225: orch.v1.SecretRotation
+	(*Phrase)(nil),                      // 226: orch.v1.Phrase
+	(*Peer)(nil),                        // 227: orch.v1.Peer
+	(*LoginSettings)(nil),               // 228: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 229: orch.v1.Allowance
+	(*CiRule)(nil),                      // 230: orch.v1.CiRule
+	(*Operator)(nil),                    // 231: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 232: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 233: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 234: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 235: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 236: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 237: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 238: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 239: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 240: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 241: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 242: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 243: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 244: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 245: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 246: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 247: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 248: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 249: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 250: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 251: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 252: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 253: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 254: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 255: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 256: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 257: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 258: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 259: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 260: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 261: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 262: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 263: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 264: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 265: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 266: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 267: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 268: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 269: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 270: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 271: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 272: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 273: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 274: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 275: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 276: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 277: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 278: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 279: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 280: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 281: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 282: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 283: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 284: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	186, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	188, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	187, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	188, // 3: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	189, // 4: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	190, // 5: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	191, // 6: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	189, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	190, // 3: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	191, // 4: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	192, // 5: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	193, // 6: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 7: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	192, // 8: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	193, // 9: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	194, // 8: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	195, // 9: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	8,   // 10: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	9,   // 11: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	12,  // 12: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	7,   // 13: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	6,   // 14: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	194, // 15: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	195, // 16: orch.v1.Plan.source:type_name -> orch.v1.Source
-	195, // 17: orch.v1.Plan.base_source:type_name -> orch.v1.Source
-	196, // 18: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	197, // 19: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	187, // 20: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	189, // 21: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	196, // 15: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	197, // 16: orch.v1.Plan.source:type_name -> orch.v1.Source
+	197, // 17: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	198, // 18: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	199, // 19: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	189, // 20: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	191, // 21: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	12,  // 22: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	190, // 23: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	191, // 24: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	195, // 25: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	192, // 26: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	192, // 23: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	193, // 24: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	197, // 25: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	194, // 26: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	12,  // 27: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	7,   // 28: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	188, // 29: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	198, // 30: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	195, // 31: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	190, // 29: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	200, // 30: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	197, // 31: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	15,  // 32: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	198, // 33: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	188, // 34: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	199, // 35: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	200, // 36: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	188, // 37: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	188, // 38: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	188, // 39: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	173, // 40: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	201, // 41: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	200, // 33: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	190, // 34: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	201, // 35: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	202, // 36: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	190, // 37: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	190, // 38: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	190, // 39: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	175, // 40: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	203, // 41: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
 	14,  // 42: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	202, // 43: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	203, // 44: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	174, // 45: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	175, // 46: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	204, // 43: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	205, // 44: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	176, // 45: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	177, // 46: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
 	22,  // 47: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	188, // 48: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	188, // 49: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	204, // 50: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	190, // 48: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	190, // 49: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	206, // 50: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
 	14,  // 51: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	205, // 52: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	176, // 53: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	177, // 54: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	178, // 55: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	207, // 52: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	178, // 53: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	179, // 54: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	180, // 55: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
 	33,  // 56: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	206, // 57: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	208, // 57: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
 	34,  // 58: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
 	34,  // 59: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	207, // 60: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	209, // 60: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
 	39,  // 61: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	179, // 62: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	198, // 63: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	188, // 64: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	198, // 65: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	198, // 66: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	187, // 67: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	181, // 62: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	200, // 63: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	190, // 64: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	200, // 65: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	200, // 66: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	189, // 67: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
 	39,  // 68: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	188, // 69: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	190, // 69: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
 	45,  // 70: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
 	48,  // 71: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	208, // 72: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	188, // 73: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	198, // 74: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	209, // 75: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	210, // 76: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	211, // 77: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	210, // 72: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	190, // 73: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	200, // 74: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	211, // 75: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	212, // 76: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	213, // 77: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
 	15,  // 78: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	212, // 79: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	203, // 80: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	199, // 81: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	180, // 82: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	201, // 83: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	213, // 84: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	214, // 85: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	188, // 86: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	215, // 87: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	216, // 88: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	214, // 79: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	205, // 80: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	201, // 81: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	182, // 82: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	203, // 83: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	215, // 84: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	216, // 85: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	190, // 86: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	217, // 87: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	218, // 88: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
 	66,  // 89: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	217, // 90: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	218, // 91: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	218, // 92: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	188, // 93: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	218, // 94: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	199, // 95: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	219, // 90: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	220, // 91: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	220, // 92: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	190, // 93: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	220, // 94: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	201, // 95: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
 	15,  // 96: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	188, // 97: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	188, // 98: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	190, // 97: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	190, // 98: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
 	76,  // 99: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
 	77,  // 100: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
 	73,  // 101: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	195, // 102: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	195, // 103: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	197, // 104: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	187, // 105: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	188, // 106: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	219, // 107: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	197, // 102: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	197, // 103: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	199, // 104: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	189, // 105: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	190, // 106: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	221, // 107: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
 	9,   // 108: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	187, // 109: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	189, // 109: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
 	15,  // 110: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	83,  // 111: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	84,  // 112: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	203, // 113: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	181, // 114: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	85,  // 115: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	189, // 116: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	90,  // 117: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	220, // 118: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	188, // 119: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	221, // 120: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	188, // 121: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	195, // 122: orch.v1.Event.source:type_name -> orch.v1.Source
-	222, // 123: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	85,  // 111: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	86,  // 112: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	205, // 113: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	183, // 114: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	87,  // 115: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	191, // 116: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	92,  // 117: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	222, // 118: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	190, // 119: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	223, // 120: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	190, // 121: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	197, // 122: orch.v1.Event.source:type_name -> orch.v1.Source
+	224, // 123: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
 	11,  // 124: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	223, // 125: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	223, // 126: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	182, // 127: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	205, // 128: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	203, // 129: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	225, // 125: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	225, // 126: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	184, // 127: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	207, // 128: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	205, // 129: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
 	2,   // 130: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	183, // 131: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	205, // 132: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	116, // 133: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	184, // 134: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	224, // 135: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	187, // 136: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	225, // 137: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	188, // 138: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	185, // 139: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	187, // 140: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	225, // 141: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	226, // 142: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	226, // 143: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	225, // 144: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	187, // 145: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	227, // 146: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	228, // 147: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	228, // 148: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	229, // 149: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	150, // 150: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	230, // 151: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	151, // 152: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	231, // 153: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	188, // 154: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	188, // 155: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	188, // 156: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	232, // 157: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	233, // 158: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	234, // 159: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	235, // 160: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	236, // 161: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	237, // 162: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	238, // 163: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	239, // 164: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	185, // 131: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	207, // 132: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	118, // 133: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	186, // 134: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	226, // 135: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	189, // 136: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	227, // 137: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	190, // 138: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	187, // 139: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	189, // 140: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	227, // 141: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	228, // 142: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	228, // 143: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	227, // 144: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	189, // 145: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	229, // 146: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	230, // 147: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	230, // 148: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	231, // 149: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	152, // 150: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	232, // 151: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	153, // 152: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	233, // 153: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	190, // 154: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	190, // 155: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	190, // 156: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	234, // 157: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	235, // 158: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	236, // 159: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	237, // 160: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	238, // 161: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	239, // 162: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	240, // 163: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	241, // 164: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
 	0,   // 165: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
 	3,   // 166: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
 	10,  // 167: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	240, // 168: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	241, // 169: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	242, // 170: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	243, // 171: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	244, // 172: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	245, // 173: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	246, // 174: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	247, // 175: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	248, // 176: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	249, // 177: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	242, // 168: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	243, // 169: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	244, // 170: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	245, // 171: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	246, // 172: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	247, // 173: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	248, // 174: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	249, // 175: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	250, // 176: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	251, // 177: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
 	13,  // 178: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
 	16,  // 179: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
 	18,  // 180: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
@@ -12360,24 +12448,24 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	49,  // 198: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
 	46,  // 199: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
 	46,  // 200: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	250, // 201: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	251, // 202: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	252, // 203: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	253, // 204: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	254, // 205: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	255, // 206: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	256, // 207: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	257, // 208: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	258, // 209: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	252, // 201: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	253, // 202: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	254, // 203: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	255, // 204: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	256, // 205: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	257, // 206: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	258, // 207: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	259, // 208: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	260, // 209: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
 	51,  // 210: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	81,  // 211: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	86,  // 212: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	88,  // 213: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	83,  // 211: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	88,  // 212: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	90,  // 213: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
 	53,  // 214: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
 	55,  // 215: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
 	56,  // 216: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
 	57,  // 217: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	91,  // 218: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	93,  // 218: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
 	59,  // 219: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
 	60,  // 220: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
 	61,  // 221: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
@@ -12388,162 +12476,164 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	71,  // 226: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
 	74,  // 227: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
 	78,  // 228: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	92,  // 229: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	259, // 230: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	260, // 231: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	94,  // 232: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	96,  // 233: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	100, // 234: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	98,  // 235: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	102, // 236: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	104, // 237: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	106, // 238: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	148, // 239: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	152, // 240: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	154, // 241: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	156, // 242: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	158, // 243: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	160, // 244: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	162, // 245: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	164, // 246: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	168, // 247: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	170, // 248: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	166, // 249: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	108, // 250: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	110, // 251: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	79,  // 252: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	112, // 253: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	114, // 254: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	117, // 255: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	119, // 256: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	120, // 257: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	122, // 258: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	124, // 259: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	126, // 260: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	142, // 261: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	144, // 262: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	132, // 263: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	127, // 264: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	128, // 265: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	130, // 266: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	134, // 267: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	135, // 268: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	137, // 269: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	138, // 270: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	140, // 271: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	171, // 272: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	146, // 273: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 274: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 275: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	11,  // 276: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	261, // 277: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	262, // 278: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	263, // 279: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	264, // 280: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	265, // 281: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	266, // 282: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	267, // 283: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	268, // 284: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	269, // 285: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	270, // 286: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	14,  // 287: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	17,  // 288: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	19,  // 289: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	21,  // 290: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	24,  // 291: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	26,  // 292: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	28,  // 293: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	30,  // 294: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	32,  // 295: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	36,  // 296: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	38,  // 297: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	41,  // 298: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	43,  // 299: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	43,  // 300: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	43,  // 301: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	43,  // 302: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	45,  // 303: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	45,  // 304: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	45,  // 305: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	43,  // 306: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	50,  // 307: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	47,  // 308: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	47,  // 309: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	271, // 310: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	272, // 311: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	273, // 312: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	274, // 313: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	275, // 314: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	276, // 315: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	277, // 316: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	278, // 317: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	279, // 318: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	52,  // 319: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	82,  // 320: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	87,  // 321: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	89,  // 322: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	54,  // 323: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	11,  // 324: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	11,  // 325: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	58,  // 326: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	11,  // 327: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	11,  // 328: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	11,  // 329: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	11,  // 330: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	63,  // 331: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	65,  // 332: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	68,  // 333: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	70,  // 334: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	72,  // 335: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	75,  // 336: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	280, // 337: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	93,  // 338: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	259, // 339: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	281, // 340: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	95,  // 341: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	97,  // 342: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	101, // 343: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	99,  // 344: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	103, // 345: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	105, // 346: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	107, // 347: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	149, // 348: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	153, // 349: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	155, // 350: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	157, // 351: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	159, // 352: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	161, // 353: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	163, // 354: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	165, // 355: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	169, // 356: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	169, // 357: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	167, // 358: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	109, // 359: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	111, // 360: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	80,  // 361: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	113, // 362: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	115, // 363: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	118, // 364: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	282, // 365: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	121, // 366: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	123, // 367: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	125, // 368: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	133, // 369: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	143, // 370: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	145, // 371: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	133, // 372: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	133, // 373: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	129, // 374: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	131, // 375: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	227, // 376: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	136, // 377: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	228, // 378: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	139, // 379: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	141, // 380: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	172, // 381: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	147, // 382: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	274, // [274:383] is the sub-list for method output_type
-	165, // [165:274] is the sub-list for method input_type
+	79,  // 229: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	94,  // 230: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	261, // 231: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	262, // 232: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	96,  // 233: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	98,  // 234: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	102, // 235: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	100, // 236: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	104, // 237: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	106, // 238: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	108, // 239: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	150, // 240: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	154, // 241: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	156, // 242: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	158, // 243: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	160, // 244: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	162, // 245: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	164, // 246: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	166, // 247: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	170, // 248: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	172, // 249: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	168, // 250: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	110, // 251: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	112, // 252: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	81,  // 253: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	114, // 254: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	116, // 255: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	119, // 256: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	121, // 257: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	122, // 258: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	124, // 259: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	126, // 260: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	128, // 261: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	144, // 262: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	146, // 263: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	134, // 264: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	129, // 265: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	130, // 266: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	132, // 267: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	136, // 268: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	137, // 269: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	139, // 270: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	140, // 271: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	142, // 272: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	173, // 273: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	148, // 274: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 275: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 276: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	11,  // 277: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	263, // 278: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	264, // 279: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	265, // 280: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	266, // 281: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	267, // 282: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	268, // 283: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	269, // 284: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	270, // 285: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	271, // 286: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	272, // 287: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	14,  // 288: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	17,  // 289: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	19,  // 290: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	21,  // 291: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	24,  // 292: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	26,  // 293: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	28,  // 294: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	30,  // 295: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	32,  // 296: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	36,  // 297: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	38,  // 298: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	41,  // 299: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	43,  // 300: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	43,  // 301: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	43,  // 302: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	43,  // 303: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	45,  // 304: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	45,  // 305: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	45,  // 306: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	43,  // 307: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	50,  // 308: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	47,  // 309: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	47,  // 310: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	273, // 311: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	274, // 312: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	275, // 313: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	276, // 314: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	277, // 315: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	278, // 316: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	279, // 317: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	280, // 318: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	281, // 319: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	52,  // 320: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	84,  // 321: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	89,  // 322: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	91,  // 323: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	54,  // 324: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	11,  // 325: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	11,  // 326: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	58,  // 327: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	11,  // 328: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	11,  // 329: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	11,  // 330: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	11,  // 331: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	63,  // 332: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	65,  // 333: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	68,  // 334: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	70,  // 335: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	72,  // 336: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	75,  // 337: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	282, // 338: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	80,  // 339: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	95,  // 340: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	261, // 341: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	283, // 342: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	97,  // 343: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	99,  // 344: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	103, // 345: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	101, // 346: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	105, // 347: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	107, // 348: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	109, // 349: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	151, // 350: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	155, // 351: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	157, // 352: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	159, // 353: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	161, // 354: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	163, // 355: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	165, // 356: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	167, // 357: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	171, // 358: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	171, // 359: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	169, // 360: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	111, // 361: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	113, // 362: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	82,  // 363: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	115, // 364: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	117, // 365: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	120, // 366: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	284, // 367: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	123, // 368: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	125, // 369: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	127, // 370: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	135, // 371: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	145, // 372: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	147, // 373: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	135, // 374: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	135, // 375: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	131, // 376: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	133, // 377: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	229, // 378: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	138, // 379: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	230, // 380: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	141, // 381: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	143, // 382: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	174, // 383: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	149, // 384: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	275, // [275:385] is the sub-list for method output_type
+	165, // [165:275] is the sub-list for method input_type
 	165, // [165:165] is the sub-list for extension type_name
 	165, // [165:165] is the sub-list for extension extendee
 	0,   // [0:165] is the sub-list for field type_name
@@ -12572,15 +12662,16 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_cluster_proto_msgTypes[39].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[42].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[58].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[134].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[170].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[79].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[136].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[172].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   186,
+			NumMessages:   188,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1158,6 +1158,7 @@ type SetCluster struct {
 	ClearUnlockKey bool                   `protobuf:"varint,4,opt,name=clear_unlock_key,json=clearUnlockKey,proto3" json:"clear_unlock_key,omitempty"`
 	Version        uint32                 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"` // newest command set that every voter supports
 	Lineage        *Lineage               `protobuf:"bytes,6,opt,name=lineage,proto3" json:"lineage,omitempty"`  // only a restore sets it
+	LogArchiveSize *uint64                `protobuf:"varint,7,opt,name=log_archive_size,json=logArchiveSize,proto3,oneof" json:"log_archive_size,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1232,6 +1233,13 @@ func (x *SetCluster) GetLineage() *Lineage {
 		return x.Lineage
 	}
 	return nil
+}
+
+func (x *SetCluster) GetLogArchiveSize() uint64 {
+	if x != nil && x.LogArchiveSize != nil {
+		return *x.LogArchiveSize
+	}
+	return 0
 }
 
 // RemoveTokens revokes the tokens of a role, one token by id, or all that have
@@ -3587,7 +3595,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\vMarkWebhook\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"\xe7\x01\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\xb1\x02\n" +
 	"\n" +
 	"SetCluster\x12\x1e\n" +
 	"\n" +
@@ -3598,7 +3606,9 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"unlock_key\x18\x03 \x01(\fR\tunlockKey\x12(\n" +
 	"\x10clear_unlock_key\x18\x04 \x01(\bR\x0eclearUnlockKey\x12\x18\n" +
 	"\aversion\x18\x05 \x01(\rR\aversion\x120\n" +
-	"\alineage\x18\x06 \x01(\v2\x10.orch.v1.LineageB\x04\x88\xb5\x18\fR\alineage\"L\n" +
+	"\alineage\x18\x06 \x01(\v2\x10.orch.v1.LineageB\x04\x88\xb5\x18\fR\alineage\x123\n" +
+	"\x10log_archive_size\x18\a \x01(\x04B\x04\x88\xb5\x18\fH\x00R\x0elogArchiveSize\x88\x01\x01B\x13\n" +
+	"\x11_log_archive_size\"L\n" +
 	"\fRemoveTokens\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -4089,6 +4099,7 @@ func file_engine_api_command_proto_init() {
 		(*Command_ChangeBackups)(nil),
 		(*Command_SetScale)(nil),
 	}
+	file_engine_api_command_proto_msgTypes[7].OneofWrappers = []any{}
 	file_engine_api_command_proto_msgTypes[32].OneofWrappers = []any{
 		(*Record_Cluster)(nil),
 		(*Record_Node)(nil),

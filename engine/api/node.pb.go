@@ -156,19 +156,20 @@ func (x *RenewRequest) GetCsr() []byte {
 
 // Membership is a node's identity in its cluster, with the engines and CAs it needs.
 type Membership struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	ClusterName   string                 `protobuf:"bytes,2,opt,name=cluster_name,json=clusterName,proto3" json:"cluster_name,omitempty"`
-	NodeId        string                 `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	Role          string                 `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`               // engine | agent
-	Certificate   []byte                 `protobuf:"bytes,6,opt,name=certificate,proto3" json:"certificate,omitempty"` // DER; empty if none was requested
-	Roots         [][]byte               `protobuf:"bytes,7,rep,name=roots,proto3" json:"roots,omitempty"`             // DER: CAs to trust, the signing one first
-	Bridges       [][]byte               `protobuf:"bytes,8,rep,name=bridges,proto3" json:"bridges,omitempty"`         // DER
-	Engines       []*Peer                `protobuf:"bytes,9,rep,name=engines,proto3" json:"engines,omitempty"`
-	Renew         bool                   `protobuf:"varint,10,opt,name=renew,proto3" json:"renew,omitempty"` // the node should renew its certificate now
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ClusterId      string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	ClusterName    string                 `protobuf:"bytes,2,opt,name=cluster_name,json=clusterName,proto3" json:"cluster_name,omitempty"`
+	NodeId         string                 `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Name           string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Role           string                 `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`               // engine | agent
+	Certificate    []byte                 `protobuf:"bytes,6,opt,name=certificate,proto3" json:"certificate,omitempty"` // DER; empty if none was requested
+	Roots          [][]byte               `protobuf:"bytes,7,rep,name=roots,proto3" json:"roots,omitempty"`             // DER: CAs to trust, the signing one first
+	Bridges        [][]byte               `protobuf:"bytes,8,rep,name=bridges,proto3" json:"bridges,omitempty"`         // DER
+	Engines        []*Peer                `protobuf:"bytes,9,rep,name=engines,proto3" json:"engines,omitempty"`
+	Renew          bool                   `protobuf:"varint,10,opt,name=renew,proto3" json:"renew,omitempty"`                                                 // the node should renew its certificate now
+	LogArchiveSize *uint64                `protobuf:"varint,11,opt,name=log_archive_size,json=logArchiveSize,proto3,oneof" json:"log_archive_size,omitempty"` // as in Cluster
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Membership) Reset() {
@@ -269,6 +270,13 @@ func (x *Membership) GetRenew() bool {
 		return x.Renew
 	}
 	return false
+}
+
+func (x *Membership) GetLogArchiveSize() uint64 {
+	if x != nil && x.LogArchiveSize != nil {
+		return *x.LogArchiveSize
+	}
+	return 0
 }
 
 // Peer is an engine and its address.
@@ -1298,7 +1306,7 @@ const file_engine_api_node_proto_rawDesc = "" +
 	"\x0eengine_address\x18\x05 \x01(\tR\rengineAddress\x12\x18\n" +
 	"\aversion\x18\x06 \x01(\tR\aversion\" \n" +
 	"\fRenewRequest\x12\x10\n" +
-	"\x03csr\x18\x01 \x01(\fR\x03csr\"\xa0\x02\n" +
+	"\x03csr\x18\x01 \x01(\fR\x03csr\"\xea\x02\n" +
 	"\n" +
 	"Membership\x12\x1d\n" +
 	"\n" +
@@ -1312,7 +1320,9 @@ const file_engine_api_node_proto_rawDesc = "" +
 	"\abridges\x18\b \x03(\fR\abridges\x12'\n" +
 	"\aengines\x18\t \x03(\v2\r.orch.v1.PeerR\aengines\x12\x14\n" +
 	"\x05renew\x18\n" +
-	" \x01(\bR\x05renew\"M\n" +
+	" \x01(\bR\x05renew\x123\n" +
+	"\x10log_archive_size\x18\v \x01(\x04B\x04\x88\xb5\x18\fH\x00R\x0elogArchiveSize\x88\x01\x01B\x13\n" +
+	"\x11_log_archive_size\"M\n" +
 	"\x04Peer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1482,6 +1492,7 @@ func file_engine_api_node_proto_init() {
 	}
 	file_engine_api_policy_proto_init()
 	file_engine_api_since_proto_init()
+	file_engine_api_node_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -29,7 +29,7 @@ func (w *writer) setCluster(s *api.SetCluster) error {
 	switch {
 	case old == nil:
 		return refuse(NotFound, "there is no cluster yet")
-	case !guarded && s.GetVersion() == 0 && s.GetLineage() == nil:
+	case !guarded && s.GetVersion() == 0 && s.GetLineage() == nil && (s == nil || s.LogArchiveSize == nil):
 		return refuse(Invalid, "there is nothing to change")
 	case s.GetTrust() != nil && len(s.Trust.GetCurrent().GetCertificate()) == 0:
 		return refuse(Invalid, "a cluster's trust needs a current root")
@@ -52,6 +52,9 @@ func (w *writer) setCluster(s *api.SetCluster) error {
 		c.Generation++
 	}
 	c.Version = max(c.Version, s.Version)
+	if s.LogArchiveSize != nil {
+		c.LogArchiveSize = s.LogArchiveSize
+	}
 	if s.Lineage != nil {
 		c.Lineage = s.Lineage
 		for _, t := range w.BackupTargets() {

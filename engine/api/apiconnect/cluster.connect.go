@@ -217,6 +217,9 @@ const (
 	ClusterServicePreviewRolloutProcedure = "/orch.v1.ClusterService/PreviewRollout"
 	// ClusterServiceLogsProcedure is the fully-qualified name of the ClusterService's Logs RPC.
 	ClusterServiceLogsProcedure = "/orch.v1.ClusterService/Logs"
+	// ClusterServiceSetLogArchiveProcedure is the fully-qualified name of the ClusterService's
+	// SetLogArchive RPC.
+	ClusterServiceSetLogArchiveProcedure = "/orch.v1.ClusterService/SetLogArchive"
 	// ClusterServiceEventsProcedure is the fully-qualified name of the ClusterService's Events RPC.
 	ClusterServiceEventsProcedure = "/orch.v1.ClusterService/Events"
 	// ClusterServiceTunnelProcedure is the fully-qualified name of the ClusterService's Tunnel RPC.
@@ -448,6 +451,8 @@ type ClusterServiceClient interface {
 	// PreviewRollout returns the ops that a service's newest rollout would still take if all went well.
 	PreviewRollout(context.Context, *connect.Request[api.PreviewRolloutRequest]) (*connect.Response[api.PreviewRolloutResponse], error)
 	Logs(context.Context, *connect.Request[api.LogsRequest]) (*connect.ServerStreamForClient[api.LogBatch], error)
+	// SetLogArchive changes how much each node keeps of the logs of ended tasks. Info returns the setting.
+	SetLogArchive(context.Context, *connect.Request[api.SetLogArchiveRequest]) (*connect.Response[api.SetLogArchiveResponse], error)
 	Events(context.Context, *connect.Request[api.EventsRequest]) (*connect.ServerStreamForClient[api.Event], error)
 	// Tunnel connects the caller with a task. Its first frame has `start`. It reaches the task only through
 	// OpenTunnel, which is audited.
@@ -921,6 +926,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("Logs")),
 			connect.WithClientOptions(opts...),
 		),
+		setLogArchive: connect.NewClient[api.SetLogArchiveRequest, api.SetLogArchiveResponse](
+			httpClient,
+			baseURL+ClusterServiceSetLogArchiveProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("SetLogArchive")),
+			connect.WithClientOptions(opts...),
+		),
 		events: connect.NewClient[api.EventsRequest, api.Event](
 			httpClient,
 			baseURL+ClusterServiceEventsProcedure,
@@ -1260,6 +1271,7 @@ type clusterServiceClient struct {
 	watchRollout          *connect.Client[api.WatchRolloutRequest, api.RolloutStatus]
 	previewRollout        *connect.Client[api.PreviewRolloutRequest, api.PreviewRolloutResponse]
 	logs                  *connect.Client[api.LogsRequest, api.LogBatch]
+	setLogArchive         *connect.Client[api.SetLogArchiveRequest, api.SetLogArchiveResponse]
 	events                *connect.Client[api.EventsRequest, api.Event]
 	tunnel                *connect.Client[api.TunnelFrame, api.TunnelFrame]
 	openTunnel            *connect.Client[api.OpenTunnelRequest, api.OpenTunnelResponse]
@@ -1627,6 +1639,11 @@ func (c *clusterServiceClient) Logs(ctx context.Context, req *connect.Request[ap
 	return c.logs.CallServerStream(ctx, req)
 }
 
+// SetLogArchive calls orch.v1.ClusterService.SetLogArchive.
+func (c *clusterServiceClient) SetLogArchive(ctx context.Context, req *connect.Request[api.SetLogArchiveRequest]) (*connect.Response[api.SetLogArchiveResponse], error) {
+	return c.setLogArchive.CallUnary(ctx, req)
+}
+
 // Events calls orch.v1.ClusterService.Events.
 func (c *clusterServiceClient) Events(ctx context.Context, req *connect.Request[api.EventsRequest]) (*connect.ServerStreamForClient[api.Event], error) {
 	return c.events.CallServerStream(ctx, req)
@@ -1956,6 +1973,8 @@ type ClusterServiceHandler interface {
 	// PreviewRollout returns the ops that a service's newest rollout would still take if all went well.
 	PreviewRollout(context.Context, *connect.Request[api.PreviewRolloutRequest]) (*connect.Response[api.PreviewRolloutResponse], error)
 	Logs(context.Context, *connect.Request[api.LogsRequest], *connect.ServerStream[api.LogBatch]) error
+	// SetLogArchive changes how much each node keeps of the logs of ended tasks. Info returns the setting.
+	SetLogArchive(context.Context, *connect.Request[api.SetLogArchiveRequest]) (*connect.Response[api.SetLogArchiveResponse], error)
 	Events(context.Context, *connect.Request[api.EventsRequest], *connect.ServerStream[api.Event]) error
 	// Tunnel connects the caller with a task. Its first frame has `start`. It reaches the task only through
 	// OpenTunnel, which is audited.
@@ -2425,6 +2444,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("Logs")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceSetLogArchiveHandler := connect.NewUnaryHandler(
+		ClusterServiceSetLogArchiveProcedure,
+		svc.SetLogArchive,
+		connect.WithSchema(clusterServiceMethods.ByName("SetLogArchive")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceEventsHandler := connect.NewServerStreamHandler(
 		ClusterServiceEventsProcedure,
 		svc.Events,
@@ -2825,6 +2850,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServicePreviewRolloutHandler.ServeHTTP(w, r)
 		case ClusterServiceLogsProcedure:
 			clusterServiceLogsHandler.ServeHTTP(w, r)
+		case ClusterServiceSetLogArchiveProcedure:
+			clusterServiceSetLogArchiveHandler.ServeHTTP(w, r)
 		case ClusterServiceEventsProcedure:
 			clusterServiceEventsHandler.ServeHTTP(w, r)
 		case ClusterServiceTunnelProcedure:
@@ -3178,6 +3205,10 @@ func (UnimplementedClusterServiceHandler) PreviewRollout(context.Context, *conne
 
 func (UnimplementedClusterServiceHandler) Logs(context.Context, *connect.Request[api.LogsRequest], *connect.ServerStream[api.LogBatch]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.Logs is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) SetLogArchive(context.Context, *connect.Request[api.SetLogArchiveRequest]) (*connect.Response[api.SetLogArchiveResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.SetLogArchive is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) Events(context.Context, *connect.Request[api.EventsRequest], *connect.ServerStream[api.Event]) error {

@@ -83,7 +83,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 			"Tunnel OpenTunnel RunJob CancelJob "
 		admins = "UpdateNode DeleteNode Rebalance CreateToken Admit RotateCA Autolock UnlockKey AddOperator " +
 			"ListOperators DeleteOperator Backup SetRouteSettings " +
-			"Audit SetLogin PutWebhook RemoveWebhook TestWebhook "
+			"Audit SetLogin SetLogArchive PutWebhook RemoveWebhook TestWebhook "
 		agents  = "Session PublishLogs Renew Leave JoinTunnel "
 		engines = "Announce Keys "
 	)
