@@ -63,14 +63,7 @@ func (s *Server) admit(ctx context.Context, v state.View, next *api.StackSpec) (
 	if c == nil {
 		return "", nil
 	}
-	all := grants.Reaches(v, next)
-	// A Docker volume keeps the options that it was created with, whatever later releases declare.
-	for _, vol := range next.Volumes {
-		all = c.withVolumes(all, next.Name, func(old *api.VolumeSpec) bool {
-			return !vol.External && !old.External && old.Name == vol.Name
-		})
-	}
-	err = errors.Join(confine.Refuse(c.holder, c.grants, all), c.checkLimits(next))
+	err = errors.Join(c.checkGrants(next), c.checkLimits(next))
 	if err == nil {
 		return c.holder, nil
 	}
@@ -87,6 +80,17 @@ func recheckLimits(ctx context.Context, v state.View, next *api.StackSpec) error
 		return nil
 	}
 	return c.refuse(fmt.Sprintf("deploy stack %q like this", next.Name), c.checkLimits(next))
+}
+
+func (c *confinement) checkGrants(next *api.StackSpec) error {
+	all := grants.Reaches(c.view, next)
+	// A Docker volume keeps the options that it was created with, whatever later releases declare.
+	for _, vol := range next.Volumes {
+		all = c.withVolumes(all, next.Name, func(old *api.VolumeSpec) bool {
+			return !vol.External && !old.External && old.Name == vol.Name
+		})
+	}
+	return confine.Refuse(c.holder, c.grants, all)
 }
 
 func (c *confinement) checkLimits(next *api.StackSpec) error {
@@ -146,6 +150,24 @@ func mayEnter(ctx context.Context, v state.View, serviceID string, task *api.Tas
 		return !vol.External && spec.Mounts(task, vol.Name)
 	})
 	return c.refuse(action, confine.Refuse(c.holder, c.grants, all))
+}
+
+// addMissingGrants tells a confined caller what it may not do with a service in one of its own stacks.
+func addMissingGrants(ctx context.Context, v state.View, out *api.InspectServiceResponse) {
+	c, svc := confinementOf(ctx, v), out.Service
+	if c == nil || spec.Find(c.stacks, svc.Stack) == nil {
+		return
+	}
+	if err := c.checkGrants(spec.Find(c.stacks, svc.Stack)); err != nil {
+		out.DeployRefusal = err.Error()
+	}
+	isChecked := map[string]bool{}
+	for _, t := range out.Tasks {
+		if !isChecked[t.Version] && mayEnter(ctx, v, svc.Id, v.Version(svc.Id, t.Version).GetTask()) != nil {
+			out.ClosedVersions = append(out.ClosedVersions, t.Version)
+		}
+		isChecked[t.Version] = true
+	}
 }
 
 // mayTransfer returns an error if the caller is confined, and has no grant for the data that it exports or imports.

@@ -103,8 +103,18 @@ func TestEveryCommandOfAConfinedOperatorNeedsTheGrants(t *testing.T) {
 	require.Equal(t, before, d.View().Index(), "a refusal has changed the state")
 	require.Empty(t, d.asked)
 	require.ErrorContains(t, enter("s/web"), "there is no engine", "the other service may be entered")
+	inspect := func(id string) *api.InspectServiceResponse {
+		r, err := d.InspectService(d.ci, connect.NewRequest(&api.InspectServiceRequest{Service: id}))
+		require.NoError(t, err)
+		return r.Msg
+	}
+	require.Contains(t, inspect("s/web").DeployRefusal, "`orch operator allow ci privileged`")
+	require.Contains(t, inspect("s/agent").ClosedVersions, d.View().Service("s/agent").Version)
+	require.Empty(t, inspect("s/web").ClosedVersions)
 
 	d.allow(&api.Allowance{Grants: []string{"privileged"}})
+	require.Empty(t, inspect("s/web").DeployRefusal)
+	require.NotContains(t, inspect("s/agent").ClosedVersions, d.View().Service("s/agent").Version)
 	require.ErrorContains(t, enter("s/agent"), "there is no engine")
 	s.Services[0].Task.Command = []string{"third"}
 	require.NoError(t, d.deploy(s))

@@ -161,6 +161,9 @@ func (s *Server) Info(
 		Engines: s.Engines.Engines(), Trust: enroll.Progress(v), Autolock: len(v.Cluster().GetUnlockKey()) > 0,
 		NodeId: s.NodeID, Role: roleOf(v, ca.From(ctx)),
 	}
+	if id := ca.From(ctx); !id.Local {
+		info.Stacks = v.Operator(id.ID).GetStacks()
+	}
 	if s.Condition != nil {
 		s.Condition(info)
 	}
@@ -251,10 +254,12 @@ func (s *Server) InspectService(
 	if svc == nil {
 		return nil, notFound(v, "service", r.Msg.Service)
 	}
-	return connect.NewResponse(&api.InspectServiceResponse{
+	out := &api.InspectServiceResponse{
 		Service: svc, Status: status.Service(v, svc, time.Now()), Slots: v.SlotsOf(svc.Id),
 		Tasks: v.TasksOf(svc.Id), Rollouts: v.RolloutsOf(svc.Id),
-	}), nil
+	}
+	addMissingGrants(ctx, v, out)
+	return connect.NewResponse(out), nil
 }
 
 // halted returns which rollouts keep a release in progress from continuing until an operator

@@ -42,11 +42,7 @@ func MayChange(v state.View, id ca.Identity, stack string) error {
 		return refuse(connect.CodePermissionDenied, "", "operator %q is no longer known to the cluster", id.ID)
 	}
 	patterns := v.Operator(id.ID).GetStacks()
-	matches := func(pattern string) bool {
-		ok, err := path.Match(pattern, stack)
-		return ok && err == nil
-	}
-	if len(patterns) == 0 || stack != "" && slices.ContainsFunc(patterns, matches) {
+	if covers(patterns, stack) {
 		return nil
 	}
 	what := "stack " + stack
