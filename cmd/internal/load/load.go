@@ -150,27 +150,3 @@ func rise(last, now float64) float64 {
 	}
 	return now - last
 }
-
-// Versions returns the requests to each version of a service between two answers.
-func Versions(before, after *api.GetUsageResponse, service string) map[string]*Service {
-	only := func(r *api.GetUsageResponse) *api.GetUsageResponse { // with each version in the place of a service
-		out := &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{}}
-		for name, n := range r.GetNodes() {
-			part := &api.NodeUsage{Time: n.Time}
-			for _, t := range n.Services {
-				if t.Service == service {
-					part.Services = append(part.Services, &api.ServiceTraffic{
-						Service: t.Version, Requests: t.Requests, Failures: t.Failures, Latency: t.Latency,
-					})
-				}
-			}
-			out.Nodes[name] = part
-		}
-		return out
-	}
-	all := map[string]*Service{}
-	for _, s := range Between(only(before), only(after)).Services {
-		all[s.Service] = s
-	}
-	return all
-}

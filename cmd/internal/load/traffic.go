@@ -3,6 +3,7 @@ package load
 import (
 	"math"
 	"slices"
+	"time"
 
 	"orch/engine/api"
 )
@@ -13,7 +14,12 @@ type TrafficHistory struct {
 	Requests []Sample // per second
 	Errors   []Sample // percent of the requests
 	P99      []Sample // seconds
+	// LastMinute covers the newest samples together. It is zero if they have no requests.
+	LastMinute TrafficSummary
 }
+
+// TrafficSummary is the traffic during some time, in the units of TrafficHistory.
+type TrafficSummary struct{ Requests, Errors, P99 float64 }
 
 // Traffic returns the traffic to all versions of a service, given by id. The request for r must have asked for the
 // history of that service or its stack; otherwise, and if all agents are too old, there are no samples.
@@ -100,10 +106,31 @@ func trafficHistory(a axis, sums []trafficSum) TrafficHistory {
 			h.Errors[i].Value, h.P99[i].Value = math.NaN(), math.NaN()
 			continue
 		}
-		s := &sums[i]
-		h.Requests[i].Value = s.requests / a.interval.Seconds()
-		h.Errors[i].Value = min(100, 100*s.failures/s.requests)
-		h.P99[i].Value = api.LatencyBound(api.LatencyBucketAt(s.latency[:], 0.99)).Seconds()
+		s := summarize(sums[i:i+1], a.interval)
+		h.Requests[i].Value, h.Errors[i].Value, h.P99[i].Value = s.Requests, s.Errors, s.P99
+	}
+	if sums != nil {
+		h.LastMinute = summarize(sums[max(0, len(sums)-int(time.Minute/a.interval)):], a.interval)
 	}
 	return h
+}
+
+// summarize adds up consecutive intervals. It merges their histograms, because percentiles can't be averaged.
+func summarize(sums []trafficSum, interval time.Duration) TrafficSummary {
+	var total trafficSum
+	for _, s := range sums {
+		total.requests += s.requests
+		total.failures += s.failures
+		for i, n := range s.latency {
+			total.latency[i] += n
+		}
+	}
+	if total.requests == 0 {
+		return TrafficSummary{}
+	}
+	return TrafficSummary{
+		Requests: total.requests / interval.Seconds() / float64(len(sums)),
+		Errors:   min(100, 100*total.failures/total.requests),
+		P99:      api.LatencyBound(api.LatencyBucketAt(total.latency[:], 0.99)).Seconds(),
+	}
 }

@@ -25,12 +25,13 @@ type link struct{ Text, Address string }
 
 // sections are the entries of the navigation.
 var sections = []link{
-	overviewSection, nodesSection, routesSection, jobsSection, volumesSection, backupsSection, imagesSection,
-	secretsSection, eventsSection, whatIfSection,
+	overviewSection, stacksSection, nodesSection, routesSection, jobsSection, volumesSection, backupsSection,
+	imagesSection, secretsSection, eventsSection, whatIfSection,
 }
 
 var (
 	overviewSection = link{"Overview", "/"}
+	stacksSection   = link{"Stacks", "/stacks"}
 	nodesSection    = link{"Nodes", "/nodes"}
 	routesSection   = link{"Routes", "/routes"}
 	jobsSection     = link{"Jobs", "/jobs"}
@@ -56,7 +57,7 @@ func (s *session) sectionView(path string, q url.Values) (view, error) {
 	for section, open := range map[link]func(url.Values) content{
 		overviewSection: s.overview, nodesSection: s.nodes, routesSection: s.routes, jobsSection: s.jobs,
 		volumesSection: s.volumes, backupsSection: s.backups, imagesSection: s.images, secretsSection: s.secrets,
-		eventsSection: s.events, whatIfSection: s.whatIf, searchSection: s.search,
+		eventsSection: s.events, whatIfSection: s.whatIf, searchSection: s.search, stacksSection: s.stacks,
 	} {
 		if section.Address == path {
 			return view{open(q), section.Text, []link{section}}, nil
@@ -68,7 +69,7 @@ func (s *session) sectionView(path string, q url.Values) (view, error) {
 func (s *session) objectView(kind, id string, q url.Values) (view, error) {
 	switch kind {
 	case api.KindStack:
-		return view{s.stack(id), "Stack " + id, []link{overviewSection, {Text: id}}}, nil
+		return view{s.stack(id), "Stack " + id, []link{stacksSection, {Text: id}}}, nil
 	case api.KindService:
 		return view{s.service(id, q), "Service " + id, serviceTrail(id)}, nil
 	case "rollout":
@@ -91,7 +92,7 @@ func (s *session) objectView(kind, id string, q url.Values) (view, error) {
 
 func serviceTrail(id string) []link {
 	stack, name := spec.SplitServiceID(id)
-	return []link{overviewSection, {stack, pathOf("stack", stack)}, {name, pathOf("service", id)}}
+	return []link{stacksSection, {stack, pathOf("stack", stack)}, {name, pathOf("service", id)}}
 }
 
 // pathOf returns the address of the page of an object, by a kind of objectView, with the keys and values of a query.

@@ -88,11 +88,8 @@ func describeBackupRuns(verb string, runs []*api.BackupRun) string {
 	return verb + " " + strings.Join(texts, ", and ") + "."
 }
 
-// backupButtons returns what the operator can do about one copy of a volume, or the cluster's state on one target.
-func backupButtons(snap *snapshot, s *api.BackupStatus, statuses []*api.BackupStatus) (all []button) {
-	if !snap.may(api.RoleDeploy) {
-		return nil
-	}
+// backupButtons returns what can be done about one copy of a volume, or the cluster's state on one target.
+func backupButtons(s *api.BackupStatus, statuses []*api.BackupStatus) (all []button) {
 	if len(cancellableRuns(s.Subject, s)) > 0 {
 		return []button{cancelBackupsButton(s, cancellableRuns(s.Subject, statuses...))}
 	}

@@ -37,9 +37,9 @@ func backupsTable(snap *snapshot, all []*api.Backup, q url.Values) *tree.Element
 	}
 	t := table{card: card{Title: "Backups"}, Columns: []string{"Taken", "ID", "Size", "From", "Verification", ""}}
 	return pagedTable(t, "backups", all, q, func(b *api.Backup) row {
-		var buttons []button
-		if snap.may(api.RoleDeploy) && b.Subject != api.ClusterSubject {
-			buttons = []button{{Label: "Restore…", Address: pathOf("volume", b.Subject, "restore", b.Id)}}
+		var buttons []offered
+		if b.Subject != api.ClusterSubject {
+			buttons = snap.offer(planButton("Restore…", "restore-volume", b.Subject, "restore", b.Id))
 		}
 		return row{b.Id, []cell{
 			{Text: dayAndSecond(b.TakenAt), Note: strings.TrimSuffix(ageOf(b.TakenAt)+" by "+b.By, " by ")},
@@ -85,7 +85,7 @@ func (b *backupRuns) table(
 		if s.Verified != nil {
 			verified.Note = "a recovery takes about " + render.Elapsed(s.Verified.Check.GetTook())
 		}
-		buttons := backupButtons(snap, s, all)
+		buttons := snap.offer(backupButtons(s, all)...)
 		return row{backupID(s), []cell{name, b.stateCell(ctx, s), last, verified, {Buttons: buttons}}}
 	})
 }

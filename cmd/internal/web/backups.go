@@ -35,7 +35,7 @@ func (s *session) backups(q url.Values) content {
 		head := heading{Title: "Backups", Text: "A volume is only backed up if its playbook names a target."}
 		if subject != "" {
 			head = heading{
-				Title: "Backups of the cluster", Buttons: []button{{Label: "All backups", Address: "/backups"}},
+				Title: "Backups of the cluster", Buttons: linkButton("All backups", "/backups"),
 				Text: "Use them with the target's recovery key to restore the cluster's state and images on new hosts.",
 			}
 		}

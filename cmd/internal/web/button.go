@@ -10,7 +10,7 @@ type button struct {
 	Label   string
 	Style   style
 	Title   string            // says what it does, in a tooltip
-	Address string            // if set, the button is a link, and the fields below are unused
+	Address string            // if set, the button is a link, and Action and Fields say what that page is for
 	Action  string            // see actionNamed
 	Fields  map[string]string // of its form. "back" is the page that follows; by default it is the current one.
 	Ask     *question         // nil: it acts at once

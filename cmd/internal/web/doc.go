@@ -7,7 +7,8 @@
 // The package has four layers:
 //
 //   - Serving: server.go and login.go admit operators, each to a session. addresses.go maps URLs to views, page.go and
-//     live.go send those as frame.go renders them, and actions.go does what a form asks for.
+//     live.go send those as frame.go renders them, and actions.go does what a form asks for. rights.go decides
+//     which buttons an operator sees, with the policy that the engine enforces.
 //   - Data: watch.go takes the snapshots that all pages of a session share, and examiner.go runs the doctor for them.
 //     A view keeps what else it needs in the types of cache.go.
 //   - The design system: parts.go, button.go, tile.go and paging.go, with templates/parts.html and static/ui.css.

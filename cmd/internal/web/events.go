@@ -67,7 +67,7 @@ func (s *session) events(q url.Values) content {
 
 // eventTabs returns the choice between events and the audit log, which only admins have.
 func eventTabs(snap *snapshot, isAudit bool) *tree.Element {
-	if !snap.may(api.RoleAdmin) {
+	if !snap.may("audit") {
 		return nil
 	}
 	return element("tabs", "event-tabs", isAudit)

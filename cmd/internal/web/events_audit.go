@@ -25,7 +25,7 @@ func (s *session) audit(q url.Values) content {
 	}
 	var entries []*api.AuditEntry
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
-		if !snap.may(api.RoleAdmin) {
+		if !snap.may("audit") {
 			return nil, connect.NewError(connect.CodePermissionDenied, errors.New("only admins may read the audit log"))
 		}
 		if before == 0 || entries == nil {

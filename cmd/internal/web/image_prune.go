@@ -47,8 +47,7 @@ func (s *session) prunePlan(q url.Values) content {
 			t := table{Columns: []string{"Image", "On", "Size", "Last used"}}
 			list = pagedTable(t, "unused", rows, q, func(r row) row { return r })
 		}
-		return pageOf(head, silentNodes(plan.Silent, imagesSilent),
-			p.element(snap, api.RoleAdmin, "/images"), list), nil
+		return pageOf(head, silentNodes(plan.Silent, imagesSilent), p.element(snap, "/images"), list), nil
 	}
 }
 

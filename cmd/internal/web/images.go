@@ -41,8 +41,8 @@ func (s *session) images(q url.Values) content {
 			return pageOf(head.element(), pendingPart("images", err)), nil
 		}
 		head.Text = "Sizes are uncompressed, and include shared layers. Unused images are removed automatically."
-		if snap.may(api.RoleAdmin) && len(r.Images)+len(r.Pulled) > 0 {
-			head.Buttons = []button{{Label: "Prune…", Address: "/images?prune"}}
+		if len(r.Images)+len(r.Pulled) > 0 {
+			head.Buttons = snap.offer(button{Label: "Prune…", Address: "/images?prune", Action: "prune-images"})
 		}
 		users := imageUsers(snap)
 		return pageOf(head.element(), silentNodes(r.Silent, imagesSilent), builtImagesTable(snap, r, users, q),

@@ -78,23 +78,23 @@ func jobRunBadge(run *api.JobRun) badge {
 }
 
 // jobButtons returns the button that cancels the run in progress, or else the one that starts a run, in a style.
-func jobButtons(snap *snapshot, j *api.JobStatus, start style) []button {
+func jobButtons(snap *snapshot, j *api.JobStatus, start style) []offered {
 	stack, _ := spec.SplitServiceID(j.Id)
 	fields := map[string]string{"job": j.Id}
 	switch {
-	case !snap.may(api.RoleDeploy) || snap.stack(stack).GetStopped():
+	case snap.stack(stack).GetStopped():
 		return nil
 	case j.Active == nil:
-		return []button{{Label: "Run now", Style: start, Action: "run-job", Fields: fields, Ask: &question{
+		return snap.offer(button{Label: "Run now", Style: start, Action: "run-job", Fields: fields, Ask: &question{
 			Title:   "Run " + j.Id + " now?",
 			Text:    []string{"The job runs once, as its playbook declares it. Its schedule doesn't change."},
 			Confirm: "Run now",
-		}}}
+		}})
 	}
 	fields["run"] = fmt.Sprint(j.Active.Number)
-	return []button{{Label: "Cancel run", Style: danger, Action: "cancel-job", Fields: fields, Ask: &question{
+	return snap.offer(button{Label: "Cancel run", Style: danger, Action: "cancel-job", Fields: fields, Ask: &question{
 		Title:   fmt.Sprintf("Cancel run %d of %s?", j.Active.Number, j.Id),
 		Text:    []string{"Its tasks will be stopped. What they have done so far is not undone."},
 		Confirm: "Stop the run",
-	}}}
+	}})
 }

@@ -55,7 +55,7 @@ func (s *session) node(name string, q url.Values) content {
 		tasks := snap.tasksOf(func(t *api.Task) bool { return t.NodeId == n.Id })
 		h := heading{Title: n.Name, State: snap.nodeState(n), Facts: snap.nodeFacts(n)}
 		if n.Status == api.NodeUp {
-			h.Buttons = []button{{Label: "What if it is lost?", Address: "/what-if?node=" + url.QueryEscape(n.Name)}}
+			h.Buttons = linkButton("What if it is lost?", "/what-if?node="+url.QueryEscape(n.Name))
 		}
 		h.Buttons = append(h.Buttons, snap.nodeButtons(n, tasks, volumes)...)
 		all := pathOf("node", name) + "?all"
@@ -119,7 +119,7 @@ func (s *snapshot) nodeCharts(n *api.Node, history recent[api.GetUsageResponse])
 	draw := func(id, title string, unit chart.Unit, samples []load.Sample) *tree.Element {
 		return chartOf(id, chart.Spec{
 			Title: title, Unit: unit, From: history.at.Add(-time.Hour), To: history.at,
-			Series: []chart.Series{{Name: "used", Samples: samples}},
+			Series: []chart.Series{{Samples: samples}},
 		})
 	}
 	var now *tree.Element
@@ -130,7 +130,7 @@ func (s *snapshot) nodeCharts(n *api.Node, history recent[api.GetUsageResponse])
 		return group("charts", "cards", failedPart("charts", history.err), now)
 	}
 	return group("charts", "cards",
-		draw("cpu", "CPU", chart.Percent, cpus), draw("memory", "Memory", chart.Bytes, memory), now)
+		draw("cpu", "CPU, last hour", chart.Percent, cpus), draw("memory", "Memory, last hour", chart.Bytes, memory), now)
 }
 
 func (s *snapshot) nodeTasks(tasks []*api.Task, isFull bool, address string) *tree.Element {
@@ -150,13 +150,13 @@ func (s *snapshot) nodeTasks(tasks []*api.Task, isFull bool, address string) *tr
 		}
 		var cpu, memory cell
 		if u := used[t.Id]; u != nil {
-			cpu.Text, memory.Text = fmt.Sprintf("%.0f%%", u.CPU), fmt.Sprintf("%.1f MiB", float64(u.Memory)/(1<<20))
+			cpu.Text, memory.Text = fmt.Sprintf("%.0f%%", u.CPU), sizeText(u.Memory)
 		}
 		rows = append(rows, row{t.Id, []cell{{Text: t.Id, Address: pathOf("task", t.Id)}, state, cpu, memory}})
 	}
 	return table{
 		card:    card{Title: "Tasks", More: more, Class: "span-8 node-tasks"},
-		Columns: []string{"Task", "State", "CPU", "Memory"}, Empty: empty{Title: "No tasks run here"},
+		Columns: []string{"Task", "State", "CPU now", "Memory"}, Empty: empty{Title: "No tasks run here"},
 	}.element("tasks", rows)
 }
 

@@ -30,23 +30,20 @@ func setAvailability(availability, done string) action {
 }
 
 // nodeButtons returns the changes of availability that the operator can make to a node with these tasks.
-func (s *snapshot) nodeButtons(n *api.Node, tasks []*api.Task, volumes *listedVolumes) []button {
-	if !s.may(api.RoleAdmin) {
-		return nil
-	}
+func (s *snapshot) nodeButtons(n *api.Node, tasks []*api.Task, volumes *listedVolumes) []offered {
 	fields := map[string]string{"node": n.Name}
 	activate := button{Label: "Activate", Title: "Accept new tasks again", Action: "activate-node", Fields: fields}
 	if n.Availability == api.NodeDrain {
-		return []button{activate}
+		return s.offer(activate)
 	}
 	empty := button{Label: "Drain", Style: danger, Action: "drain-node", Fields: fields, Ask: &question{
 		Title: "Drain node " + n.Name + "?", Text: s.drainEffects(n, tasks, volumes), Confirm: "Drain",
 	}}
 	if n.Availability == api.NodePause {
-		return []button{activate, empty}
+		return s.offer(activate, empty)
 	}
 	pause := button{Label: "Pause", Title: "Place no new tasks here", Action: "pause-node", Fields: fields}
-	return []button{pause, empty}
+	return s.offer(pause, empty)
 }
 
 // drainEffects says what a drain would do to the tasks of a node.

@@ -60,7 +60,7 @@ func (l nodeLoads) total() *load.Node {
 // loadFacts returns CPU, memory and disk as bars with their totals. Their values are empty if n is nil.
 func loadFacts(n *load.Node) []fact {
 	if n == nil {
-		return []fact{{Label: "CPU"}, {Label: "Memory"}, {Label: "Disk"}}
+		return []fact{{Label: "CPU now"}, {Label: "Memory"}, {Label: "Disk"}}
 	}
 	bytes := func(part, total uint64) cell {
 		size, unit := float64(1<<30), "GiB"
@@ -72,6 +72,7 @@ func loadFacts(n *load.Node) []fact {
 	}
 	cpu := &bar{Part: n.CPU, Total: 100, Text: fmt.Sprintf("%.0f%% of %s", n.CPU, cli.Counted(int(n.CPUs), "CPU"))}
 	return []fact{
-		{"CPU", cell{Bar: cpu}}, {"Memory", bytes(n.Memory, n.MemoryTotal)}, {"Disk", bytes(n.Disk, n.DiskTotal)},
+		{"CPU now", cell{Bar: cpu}},
+		{"Memory", bytes(n.Memory, n.MemoryTotal)}, {"Disk", bytes(n.Disk, n.DiskTotal)},
 	}
 }

@@ -18,8 +18,8 @@ const shownNodeRows = 100
 func (s *session) nodes(q url.Values) content {
 	volumes := &listedVolumes{}
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
-		columns := []string{"Node", "State", "CPU", "Memory", "Disk", "Tasks", "Version"}
-		if snap.may(api.RoleAdmin) {
+		columns := []string{"Node", "State", "CPU now", "Memory", "Disk", "Tasks", "Version"}
+		if snap.may("drain-node") {
 			columns = append(columns, "")
 			s.loadVolumes(ctx, volumes, &api.ListVolumesRequest{})
 		}
@@ -40,7 +40,7 @@ func (s *session) nodes(q url.Values) content {
 				cells = append(cells, f.Value)
 			}
 			cells = append(cells, cell{Text: fmt.Sprint(len(tasks[n.Id]))}, cell{Text: n.Facts.GetVersion()})
-			if snap.may(api.RoleAdmin) {
+			if snap.may("drain-node") {
 				cells = append(cells, cell{Buttons: snap.nodeButtons(n, tasks[n.Id], volumes)})
 			}
 			rows = append(rows, row{n.Name, cells})
@@ -50,7 +50,7 @@ func (s *session) nodes(q url.Values) content {
 			h.Text = render.Quorum(snap.info.Engines)
 		}
 		if more.Address != "" {
-			h.Buttons = []button{{Label: more.Text, Address: more.Address}}
+			h.Buttons = linkButton(more.Text, more.Address)
 		}
 		list := table{card: card{Class: "node-list"}, Columns: columns, Empty: empty{Title: "No nodes are known"}}
 		return pageOf(element("node-head", "heading", h), list.element("nodes", rows)), nil

@@ -26,6 +26,7 @@ func (s *session) overview(q url.Values) content {
 	examiner := &s.watcher.examiner
 	examiner.request(examineOnLoad)
 	examined := "" // the states when the last examination was requested
+	canaries := canaryTraffic{}
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		states, pause := snap.states(), examineEvery
 		if examined = cmp.Or(examined, states); examined != states {
@@ -37,8 +38,8 @@ func (s *session) overview(q url.Values) content {
 		used := snap.used()
 		return pageOf(
 			element("summary", "heading", snap.summary(used)),
-			s.attention(ctx, snap, examiner.latest(), q.Get("all") == "attention"),
-			snap.stackCards(q.Get("all") == "stacks"),
+			s.attention(ctx, snap, examiner.latest(), canaries, q.Get("all") == "attention"),
+			snap.stackCards(),
 			snap.nodeCards(used),
 			snap.networkTable(q.Get("all") == "networks"),
 		), nil

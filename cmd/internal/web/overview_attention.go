@@ -21,19 +21,24 @@ const (
 )
 
 // attention returns what needs a person: the rollouts that wait, then the problems. Other rollouts come last.
-func (s *session) attention(ctx context.Context, snap *snapshot, d diagnosis, isFull bool) *tree.Element {
+func (s *session) attention(
+	ctx context.Context, snap *snapshot, d diagnosis, canaries canaryTraffic, isFull bool,
+) *tree.Element {
 	open := snap.openRollouts()
+	if len(open) == 0 {
+		clear(canaries)
+	}
 	asked, _ := firstOf(open, askedRollouts, isFull, "")
 	type rollout struct {
 		notice
-		id string
+		service string
 	}
 	var rollouts []rollout
 	hasNotice := map[string]bool{} // by the id of a service or the name of its stack
 	for _, r := range asked {
 		if n := s.rolloutNotice(ctx, snap, r.ServiceId); n.Tone != "" {
 			stack, _ := spec.SplitServiceID(r.ServiceId)
-			rollouts = append(rollouts, rollout{n, "rollout:" + r.ServiceId})
+			rollouts = append(rollouts, rollout{n, r.ServiceId})
 			hasNotice[r.ServiceId], hasNotice[stack] = true, true
 		}
 	}
@@ -54,10 +59,11 @@ func (s *session) attention(ctx context.Context, snap *snapshot, d diagnosis, is
 	var items, calm []*tree.Element
 	first, _ := firstOf(urgentFirst(rollouts, 0, func(r rollout) tone { return r.Tone }), shownNotices, isFull, "")
 	for _, r := range first {
+		r.Comparison = canaries.compare(ctx, s.client, snap.service(r.service).GetRollout())
 		if r.Tone == busy {
-			calm = append(calm, r.element(r.id))
+			calm = append(calm, r.element("rollout:"+r.service))
 		} else {
-			items = append(items, r.element(r.id))
+			items = append(items, r.element("rollout:"+r.service))
 		}
 	}
 	shown, _ := firstOf(problems, shownNotices, isFull, "")
@@ -186,9 +192,9 @@ func (s *snapshot) addFinding(n *notice, f doctor.Finding) {
 	if s.isOutage(f) {
 		n.Tone = bad
 	}
-	b, role := remedyButton(f)
-	if role == "" || !s.may(role) {
-		b = button{Label: "Details", Address: subjectAddress(f.See)}
+	b := linkButton("Details", subjectAddress(f.See))[0]
+	if remedy := s.offer(remedyButton(f)); len(remedy) > 0 && remedy[0].Action != "" {
+		b = remedy[0]
 	}
 	if b.Action == "" && b.Address == "" {
 		if advice := capitalized(f.Advice); strings.HasPrefix(advice, "`") && strings.Count(advice, "`") == 2 &&
@@ -197,7 +203,7 @@ func (s *snapshot) addFinding(n *notice, f doctor.Finding) {
 		} else {
 			n.Text = append(n.Text, advice)
 		}
-	} else if !slices.ContainsFunc(n.Buttons, func(other button) bool { return other.Label == b.Label }) {
+	} else if !slices.ContainsFunc(n.Buttons, func(other offered) bool { return other.Label == b.Label }) {
 		n.Buttons = append(n.Buttons, b)
 	}
 }

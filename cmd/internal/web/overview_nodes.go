@@ -100,7 +100,7 @@ func (s *snapshot) tileGroups(node, address string, tasks []*api.Task) (items []
 	}
 	if rest > 0 {
 		if address == "" {
-			address = "/?all=stacks#stacks"
+			address = stacksSection.Address
 		}
 		items = append(items, element("group:"+node, "tile", tile{
 			Address: address, Name: fmt.Sprintf("%d more", rest), State: badge{"tasks", idle},

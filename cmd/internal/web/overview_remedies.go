@@ -33,39 +33,41 @@ func subjectAddress(s doctor.Subject) string {
 	}
 }
 
-// remedyButton returns the button for the remedy of a finding and the role that may use it, or no role if there is no
-// remedy. A remedy that needs a choice, or may lose data, leads to the page that has the facts for it.
-func remedyButton(f doctor.Finding) (b button, role string) {
+// remedyButton returns the button for the remedy of a finding, or the zero value if it has none. A remedy that
+// needs a choice, or may lose data, leads to the page that has the facts for it.
+func remedyButton(f doctor.Finding) button {
 	id := f.Subject.ID
 	call := func(label, action, field string) button {
 		return button{Label: label, Action: action, Fields: map[string]string{field: id}}
 	}
 	switch f.Remedy {
 	case doctor.RemedyRunBackup:
-		return call("Back up now", "run-backup", "subject"), api.RoleDeploy
+		return call("Back up now", "run-backup", "subject")
 	case doctor.RemedyVerifyBackup:
-		return call("Verify now", "verify-backup", "subject"), api.RoleDeploy
+		return call("Verify now", "verify-backup", "subject")
 	case doctor.RemedyRetryRoute:
-		return call("Retry", "retry-route", "host"), api.RoleDeploy
+		return call("Retry", "retry-route", "host")
 	case doctor.RemedyActivateNode:
-		return call("End the drain", "activate-node", "node"), api.RoleAdmin
+		return call("End the drain", "activate-node", "node")
 	case doctor.RemedyTestWebhook:
-		return call("Send a test", "test-webhook", "name"), api.RoleAdmin
+		return call("Send a test", "test-webhook", "name")
 	case doctor.RemedyRecoverVolume:
-		return button{Label: "Review the recovery", Address: pathOf("volume", id)}, api.RoleDeploy
+		return planButton("Review the recovery", "restore-volume", id)
 	case doctor.RemedyRollBackStack:
-		return button{Label: "Review and roll back", Address: pathOf("stack", id)}, api.RoleDeploy
+		b := call("Review and roll back", "rollback", "stack")
+		b.Address = pathOf("stack", id)
+		return b
 	case doctor.RemedyCancelOperation:
-		return button{Label: "Review or cancel", Address: pathOf("volume", id)}, api.RoleDeploy
+		return planButton("Review or cancel", "cancel-operation", id)
 	case doctor.RemedyRebalance:
-		b = call("Rebalance", "rebalance", "service") // this field only tells the dialogs of a stack's services apart
+		b := call("Rebalance", "rebalance", "service") // this field only tells the dialogs of a stack's services apart
 		b.Fields["stack"] = f.Subject.Stack
 		b.Ask = &question{Title: "Rebalance stack " + f.Subject.Stack + "?", Confirm: "Rebalance", Text: []string{
 			"Its tasks move from full nodes to empty ones, one per service at a time. Tasks with volumes stay.",
 		}}
-		return b, api.RoleAdmin
+		return b
 	default:
-		return button{}, ""
+		return button{}
 	}
 }
 

@@ -123,7 +123,7 @@ func TestOverviewAttention(t *testing.T) {
 			if c.spoil != nil {
 				c.spoil(snap)
 			}
-			text := s.attention(t.Context(), snap, diagnosis{time.Now(), c.findings, c.err}, c.isFull).Render()
+			text := s.attention(t.Context(), snap, diagnosis{time.Now(), c.findings, c.err}, nil, c.isFull).Render()
 			require.Contains(t, text, c.has)
 			require.NotContains(t, text, c.lacks)
 		})
@@ -144,7 +144,7 @@ func TestOverviewShowsAPausedRolloutOnce(t *testing.T) {
 	snap.stacks[0].Outcome = api.OutcomePaused
 	snap.service("shop/web").Rollout = &api.Rollout{ServiceId: "shop/web", Outcome: api.OutcomePaused}
 	paused := doctor.Finding{About: "stack shop", Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"}}
-	e := s.attention(t.Context(), snap, diagnosis{at: time.Now(), findings: []doctor.Finding{paused}}, false)
+	e := s.attention(t.Context(), snap, diagnosis{at: time.Now(), findings: []doctor.Finding{paused}}, nil, false)
 	require.Len(t, e.Items, 1)
 	require.Equal(t, "rollout:shop/web", e.Items[0].ID)
 	require.Contains(t, e.Items[0].HTML, "notice warn")
@@ -160,9 +160,11 @@ func TestOverviewShowsAFailedServiceOnce(t *testing.T) {
 		About: "service shop/web", Problem: "no ready task: no database; failed 8 times", Subject: web, See: web,
 	}})
 	require.Len(t, all, 1)
-	require.Equal(t, []button{
-		{Label: "Details", Address: "/service/shop/web"}, {Label: "Review and roll back", Address: "/stack/shop"},
-	}, all[0].Buttons)
+	var links []link
+	for _, b := range all[0].Buttons {
+		links = append(links, link{b.Label, b.Address})
+	}
+	require.Equal(t, []link{{"Details", "/service/shop/web"}, {"Review and roll back", "/stack/shop"}}, links)
 }
 
 func TestOverviewNamesARollback(t *testing.T) {
@@ -200,7 +202,7 @@ func TestOverviewStacks(t *testing.T) {
 	require.Equal(t, badge{"failing", bad}, c.State)
 	require.Equal(t, []link{{"shop.test", "https://shop.test"}}, c.URLs)
 	require.Equal(t, "failing 0/1", c.Services[1].Count)
-	require.Contains(t, (&snapshot{}).stackCards(false).Render(), "Deploy your first stack")
+	require.Contains(t, (&snapshot{}).stackCards().Render(), "Deploy your first stack")
 }
 
 func TestOverviewShowsACanaryAmongManyTasks(t *testing.T) {
@@ -233,7 +235,7 @@ func (c *adminCluster) TestWebhook(
 func TestRemedies(t *testing.T) {
 	c := newAdminCluster()
 	apply := func(remedy doctor.Remedy, subject doctor.Subject) (string, error) {
-		b, _ := remedyButton(doctor.Finding{Remedy: remedy, Subject: subject})
+		b := remedyButton(doctor.Finding{Remedy: remedy, Subject: subject})
 		form := url.Values{}
 		for name, value := range b.Fields {
 			form.Set(name, value)

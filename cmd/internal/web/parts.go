@@ -25,7 +25,7 @@ type heading struct {
 	State   badge  // zero: none
 	Text    string // a sentence below the title, such as the reason for the state
 	Facts   []fact
-	Buttons []button
+	Buttons []offered
 }
 
 // fact is a labeled value.
@@ -38,10 +38,11 @@ func (h heading) element() *tree.Element { return element("head", "heading", h) 
 
 // notice is a state that needs a reader's attention, with what can be done about it.
 type notice struct {
-	Tone    tone
-	Title   link
-	Text    []string
-	Buttons []button
+	Tone       tone
+	Title      link
+	Text       []string
+	Comparison *comparison // what the decision about a canary is based on
+	Buttons    []offered
 }
 
 // element returns nil for the zero value.
@@ -102,7 +103,7 @@ type cell struct {
 	Links   []link
 	Bar     *bar
 	Note    string // in small print, below the rest
-	Buttons []button
+	Buttons []offered
 }
 
 // IsEmpty reports whether the cell shows nothing.

@@ -17,7 +17,7 @@ import (
 func (s *session) rollout(id string) content {
 	var preview rolloutPreview
 	var usage recent[api.GetUsageResponse]
-	var meter rolloutMeter
+	var rollback serviceRollback
 	var source strategySource
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		status, err := newestRollout(ctx, s.client, id)
@@ -36,7 +36,6 @@ func (s *session) rollout(id string) content {
 		preview.update(ctx, s.client, r)
 		s.loadServiceUsage(ctx, &usage, id)
 		history := load.TrafficByVersion(usage.response, id)
-		current := withLastMinute(meter.measure(snap, id), history)
 		coming, outlook := preview.after(r)
 		steps := rolloutStepsOf(r, coming)
 		state := rolloutStateOf(status)
@@ -45,12 +44,14 @@ func (s *session) rollout(id string) content {
 		if charts != nil {
 			gaps = chartGaps(usage.response, load.NodesWithoutTraffic(usage.response))
 		}
+		head := rolloutHeading(r, state.badge)
+		back, noRollback := rollback.button(ctx, s.client, snap, id)
+		head.Buttons = append(head.Buttons, back...)
 		return pageOf(
-			rolloutHeading(r, state.badge).element(),
-			rolloutBanner(snap, status, state).element("state"),
+			head.element(), rolloutBanner(snap, status, state).element("state"), noRollback,
 			rolloutTimeline(steps, outlook),
 			group("detail", "column span-7",
-				rolloutVersions(snap, status, current, len(history) > 0),
+				rolloutVersions(snap, status, history),
 				source.element(ctx, s.client, r, steps)),
 			cmp.Or(failedPart("charts", usage.err), charts), gaps,
 		), nil
@@ -59,7 +60,8 @@ func (s *session) rollout(id string) content {
 
 // rolloutBanner says what state a rollout is in. A success doesn't hide that the service has broken since.
 func rolloutBanner(snap *snapshot, status *api.RolloutStatus, state rolloutState) notice {
-	n := notice{state.badge.Tone, link{Text: state.headline}, state.details, rolloutButtons(snap, status)}
+	n := notice{Tone: state.badge.Tone, Title: link{Text: state.headline}, Text: state.details}
+	n.Buttons = rolloutButtons(snap, status)
 	now := badgeOf(status.Status.GetState())
 	if n.Tone == good && (now.Tone == warn || now.Tone == bad) {
 		n.Tone = now.Tone
@@ -70,12 +72,16 @@ func rolloutBanner(snap *snapshot, status *api.RolloutStatus, state rolloutState
 
 func rolloutHeading(r *api.Rollout, state badge) heading {
 	stack, _ := spec.SplitServiceID(r.ServiceId)
-	h := heading{Title: "Rollout of " + r.ServiceId, State: state, Facts: []fact{
+	strategy := render.StrategyName(r)
+	if r.Plain {
+		strategy = ""
+	}
+	h := heading{Title: capitalized(termsOf(r).Noun) + " of " + r.ServiceId, State: state, Facts: []fact{
 		{"Release", cell{Text: fmt.Sprintf("%s #%d", stack, r.Release), Address: pathOf("stack", stack)}},
-		{"Strategy", cell{Text: render.StrategyName(r)}},
+		{"Strategy", cell{Text: strategy}},
 		{"Started", cell{Text: render.ClockTime(r.CreatedAt)}},
 	}}
-	h.Buttons = []button{{Label: "Tasks and logs", Address: pathOf("service", r.ServiceId)}}
+	h.Buttons = linkButton("Tasks and logs", pathOf("service", r.ServiceId))
 	switch {
 	case r.EndedAt != nil && !rolloutIsOpen(r):
 		took := r.EndedAt.AsTime().Sub(r.CreatedAt.AsTime())

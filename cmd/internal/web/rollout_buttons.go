@@ -8,8 +8,8 @@ import (
 )
 
 // rolloutButtons returns a button for each signal that the operator can send to a rollout. At most one is primary.
-func rolloutButtons(snap *snapshot, r *api.RolloutStatus) []button {
-	if r.GetRollout() == nil || !snap.may(api.RoleDeploy) {
+func rolloutButtons(snap *snapshot, r *api.RolloutStatus) []offered {
+	if r.GetRollout() == nil {
 		return nil
 	}
 	var all []button
@@ -19,7 +19,7 @@ func rolloutButtons(snap *snapshot, r *api.RolloutStatus) []button {
 			all = append(all, signalButton(r, signal))
 		}
 	}
-	return all
+	return snap.offer(all...)
 }
 
 // rolloutResumes reports whether resuming is the way to continue a rollout: an operator has paused it, or its rollback
@@ -34,7 +34,8 @@ func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
 		Label: capitalized(signal.Name), Title: capitalized(signal.Text), Action: "signal",
 		Fields: map[string]string{"service": r.Service, "signal": signal.Name, "rollout": r.Rollout.Id},
 	}
-	names := versionNamesOf(r.Rollout)
+	names, terms := versionNamesOf(r.Rollout), termsOf(r.Rollout)
+	subject := "the " + terms.Noun + " of " + r.Service
 	switch signal.Name {
 	case api.SignalPause:
 	case api.SignalResume:
@@ -43,17 +44,20 @@ func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
 		if !rolloutResumes(r.Rollout) {
 			b.Style = primary
 		}
-		b.Ask = &question{Title: "Retry the rollout of " + r.Service + "?", Confirm: "Retry", Text: []string{
-			fmt.Sprintf("The rollout of %s starts again at its first step.", names.new),
+		b.Ask = &question{Title: "Retry " + subject + "?", Confirm: "Retry", Text: []string{
+			fmt.Sprintf("The change to %s starts again at its first step.", names.new),
 		}}
 	case api.SignalAbort:
 		b.Style = danger
-		b.Ask = &question{Title: "Abort the rollout of " + r.Service + "?", Confirm: "Abort and roll back"}
+		b.Ask = &question{Title: "Abort " + subject + "?", Confirm: "Abort and roll back"}
 		b.Ask.Text = []string{
-			fmt.Sprintf("The new tasks stop, and the service goes back to %s.", names.old),
+			fmt.Sprintf("The %s tasks stop, and the service goes back to %s.", terms.New, names.old),
 			fmt.Sprintf("Release %d fails, which can roll back its other services too.", r.Rollout.Release),
 		}
-		b.Title = "Roll back to " + names.old
+		b.Title = "Return to " + names.old
+		if r.Rollout.Plain {
+			b.Ask.Confirm, b.Ask.Text = "Undo the rollback", b.Ask.Text[:1]
+		}
 	default:
 		b.Style, b.Title = primary, "Continue with the next step"
 		b.Fields["step"] = rolloutPosition(r.Rollout)

@@ -37,7 +37,9 @@ func rolloutCharts(
 	}
 	draw := func(id, title string, unit chart.Unit, old, new []load.Sample) *tree.Element {
 		s.Title, s.Unit = title, unit
-		s.Series = []chart.Series{{Name: "old", Class: "old", Samples: old}, {Name: "new", Class: "new", Samples: new}}
+		s.Series = []chart.Series{
+			{Name: termsOf(r).Old, Class: "old", Samples: old}, {Name: termsOf(r).New, Class: "new", Samples: new},
+		}
 		return chartOf(id, s)
 	}
 	return group("charts", "cards",

@@ -1,84 +1,85 @@
 package web
 
 import (
+	"context"
 	"maps"
-	"time"
+	"slices"
 
+	"connectrpc.com/connect"
+
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/load"
 	"orch/cmd/internal/web/chart"
 	"orch/engine/api"
 )
 
-// figuresWindow is the least time that the current traffic is averaged over, once a page has been open for that long.
-// Between two answers of the nodes, a canary gets too few requests.
-const figuresWindow = 10 * time.Second
-
-// rolloutMeter measures the current traffic of a service's versions, for those that have no history yet.
-type rolloutMeter struct {
-	start, next *api.GetUsageResponse // of the current window, and of the one that follows
-	nextAt      time.Time
-}
-
-// measure returns the traffic by version, or nil if it is unknown.
-func (m *rolloutMeter) measure(snap *snapshot, service string) map[string]*load.Service {
-	if snap.before == nil || snap.at.Sub(snap.usageAt) > figuresWindow {
-		*m = rolloutMeter{}
-		return nil
-	}
-	switch {
-	case m.start == nil:
-		*m = rolloutMeter{snap.before, snap.usage, snap.usageAt}
-	case snap.usageAt.Sub(m.nextAt) >= figuresWindow:
-		*m = rolloutMeter{m.next, snap.usage, snap.usageAt}
-	}
-	return load.Versions(m.start, snap.usage, service)
-}
-
-// withLastMinute returns the current traffic by version: that of the last minute for each one that has a history, and
-// otherwise what was measured. Percentiles can't be averaged, so the latency is the highest one.
-func withLastMinute(measured map[string]*load.Service, all map[string]load.TrafficHistory) map[string]*load.Service {
-	if len(all) == 0 {
-		return measured
-	}
-	current := map[string]*load.Service{}
-	maps.Copy(current, measured)
-	for version, h := range all {
-		var requests, errors, p99, samples float64
-		for i, sample := range h.Requests {
-			if h.Requests[len(h.Requests)-1].At.Sub(sample.At) >= time.Minute {
-				continue
-			}
-			if samples++; sample.Value > 0 {
-				requests += sample.Value
-				errors += sample.Value * h.Errors[i].Value
-				p99 = max(p99, h.P99[i].Value)
-			}
-		}
-		if current[version] = nil; requests > 0 {
-			current[version] = &load.Service{Requests: requests / samples, Errors: errors / requests, P99: p99}
-		}
-	}
-	return current
-}
-
-// versionFigure is a current measurement of a version.
-type versionFigure struct {
+// trafficFigure is a measure of the traffic during the last minute.
+type trafficFigure struct {
 	Label, Value string
 	Tone         tone // "": none
 }
 
-// versionFigures returns the current traffic of a version. current is nil if it is unknown.
-func versionFigures(current map[string]*load.Service, version string) []versionFigure {
-	all := []versionFigure{{"Requests", "–", ""}, {"Errors", "–", ""}, {"Latency (p99)", "–", ""}}
-	if current != nil {
-		all[0].Value = chart.PerSecond.Format(0)
+// trafficFigures returns the requests, errors and latency of a service or a version. Every page gets them from here.
+func trafficFigures(h load.TrafficHistory) []trafficFigure {
+	all := []trafficFigure{{"Requests", "–", ""}, {"Errors", "–", ""}, {"Latency (p99)", "–", ""}}
+	s := h.LastMinute
+	if len(h.Requests) > 0 {
+		all[0].Value = chart.PerSecond.Format(s.Requests)
 	}
-	if s := current[version]; s != nil && s.Requests > 0 {
-		all[0].Value, all[1].Value = chart.PerSecond.Format(s.Requests), chart.Percent.Format(min(s.Errors, 100))
-		all[2].Value = chart.Seconds.Format(s.P99)
-		if s.Errors >= 1 {
-			all[1].Tone = bad
-		}
+	if s.Requests > 0 {
+		all[1].Value, all[2].Value = chart.Percent.Format(s.Errors), chart.Seconds.Format(s.P99)
+	}
+	if s.Errors >= 1 {
+		all[1].Tone = bad
 	}
 	return all
+}
+
+// comparison is the traffic of both versions of a rollout.
+type comparison struct {
+	Old, New []trafficFigure
+	Note     string // what is missing
+}
+
+// compareVersions returns nil unless a rollout waits to be promoted. usage is nil until the nodes have responded.
+func compareVersions(r *api.Rollout, usage *api.GetUsageResponse, err error) *comparison {
+	switch {
+	case !rolloutAwaitsSignal(r):
+		return nil
+	case err != nil:
+		return &comparison{Note: "Errors and latency are unknown: " + clients.Explain(err)}
+	case usage == nil:
+		return &comparison{Note: "Loading errors and latency…"}
+	}
+	c := &comparison{Note: "There are no HTTP requests to compare yet. "}
+	if all := load.TrafficByVersion(usage, r.ServiceId); len(all) > 0 {
+		c = &comparison{Old: trafficFigures(all[r.FromVersion]), New: trafficFigures(all[r.ToVersion])}
+	}
+	if missing := slices.AppendSeq(load.NodesWithoutTraffic(usage), maps.Keys(usage.Silent)); len(missing) > 0 {
+		c.Note += "These nodes did not report their traffic: " + someIDs(missing) + "."
+	}
+	return c
+}
+
+// canaryTraffic has the usage of the services on a page that wait to be promoted, by their ids. It is requested in the
+// background, so that a silent node doesn't hold up the page.
+type canaryTraffic map[string]*polled[api.GetUsageResponse]
+
+// compare is compareVersions with the newest usage. r may be nil.
+func (t canaryTraffic) compare(ctx context.Context, c clients.Cluster, r *api.Rollout) *comparison {
+	id, patience := r.GetServiceId(), firstPatience
+	if !rolloutAwaitsSignal(r) {
+		delete(t, id)
+		return nil
+	}
+	if t[id] == nil {
+		t[id] = &polled[api.GetUsageResponse]{}
+	}
+	if len(t) > shownNotices {
+		patience = 0
+	}
+	usage, err := t[id].get(ctx, historyEvery, patience, func(ctx context.Context) (*api.GetUsageResponse, error) {
+		return answer(c.GetUsage(ctx, connect.NewRequest(&api.GetUsageRequest{Service: id, History: true})))
+	})
+	return compareVersions(r, usage, err)
 }

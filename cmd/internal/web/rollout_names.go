@@ -20,7 +20,20 @@ func versionNamesOf(r *api.Rollout) versionNames {
 	if from != to && from != "" && to != "" {
 		return versionNames{from, to, true}
 	}
+	if r.Plain {
+		return versionNames{old: "the outgoing version", new: "the earlier version"}
+	}
 	return versionNames{old: "the previous version", new: fmt.Sprintf("release %d", r.Release)}
+}
+
+// rolloutTerms are the words for a rollout, and for the versions that it starts from and leads to.
+type rolloutTerms struct{ Noun, Old, New string }
+
+func termsOf(r *api.Rollout) rolloutTerms {
+	if r.GetPlain() {
+		return rolloutTerms{"rollback", "outgoing", "restored"}
+	}
+	return rolloutTerms{"rollout", "old", "new"}
 }
 
 // rolloutChange says in a line what a rollout changes.

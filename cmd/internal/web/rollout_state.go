@@ -24,8 +24,15 @@ func rolloutStateOf(status *api.RolloutStatus) rolloutState {
 	case "":
 		return openRolloutState(status)
 	case api.OutcomeSucceeded:
+		if r.Plain {
+			return rolloutState{b, "Rolled back to " + names.new, []string{asSentence(r.Reason)}}
+		}
 		return rolloutState{b, "Rolled out " + names.new, []string{asSentence(r.Reason)}}
 	case api.OutcomeRolledBack:
+		if r.Plain {
+			return rolloutState{badge{"undone", warn}, "The rollback was undone, so the service runs " + names.old,
+				[]string{asSentence(r.Reason)}}
+		}
 		return rolloutState{b, "Rolled back to " + names.old, []string{asSentence(r.Reason)}}
 	case api.OutcomePaused:
 		return rolloutState{b, "Paused until an operator decides", []string{asSentence(r.Reason)}}
@@ -49,9 +56,14 @@ func openRolloutState(status *api.RolloutStatus) rolloutState {
 		waits = "It continues at " + render.ClockTime(op.Deadline) + "."
 	}
 	switch {
+	case r.Phase == api.PhaseRollback && r.Plain:
+		return rolloutState{badge{"undoing", warn}, "Undoing the rollback, and returning to " + names.old,
+			[]string{asSentence(r.Reason), waits}}
 	case r.Phase == api.PhaseRollback:
 		return rolloutState{badgeOf(api.ServiceRollingBack), "Rolling back to " + names.old,
 			[]string{asSentence(r.Reason), waits}}
+	case r.Plain:
+		return rolloutState{badgeOf(api.ServiceRollingBack), "Rolling back to " + names.new, []string{waits}}
 	case !rolloutAwaitsSignal(r):
 		return rolloutState{badge{render.RolloutState(r), busy}, "Rolling out " + names.new, []string{waits}}
 	}

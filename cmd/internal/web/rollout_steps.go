@@ -46,7 +46,10 @@ func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 			}
 		}
 		step := rolloutStep{Number: len(steps) + 1, State: stepComing, Tone: idle}
-		step.Text, step.Note = opWords(first, isRollback)
+		step.Text, step.Note = opWords(first, isRollback != r.Plain)
+		if text := undoWords(first, isRollback); r.Plain && text != "" {
+			step.Text = text
+		}
 		if i+1 < len(ops) && isWaitAfterReplace(first, ops[i+1]) {
 			i++
 			last = ops[i]

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -19,7 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/cmd/internal/load"
+	"orch/cmd/internal/web/chart"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/state/phrase"
@@ -189,7 +188,7 @@ func TestRolloutViewWithTraffic(t *testing.T) {
 	}}}
 	c.expect(t, []string{
 		"<b>67%</b> old", "<b>33%</b> new", "copies of 20%", `id="requests"`, "<title>Run 1 new task",
-		`<path class="old"`, `<path class="new"`, `id="errors"`, "new <b>10%", `id="latency"`,
+		`<path class="old"`, `<path class="new"`, `id="errors"`, `id="latency"`,
 	}, "exclude")
 	c.usage.Silent, c.usage.Nodes["old"] = map[string]string{"far": "timeout"}, &api.NodeUsage{Time: timestamppb.Now()}
 	c.expect(t, []string{"did not respond: far.", "older version of orch: old."})
@@ -245,21 +244,72 @@ func TestRolloutViewAfterItHasStopped(t *testing.T) {
 	}
 }
 
-func TestFiguresAreThoseOfTheLastMinute(t *testing.T) {
-	samples := func(values ...float64) (all []load.Sample) {
-		for i, v := range values {
-			all = append(all, load.Sample{At: time.Unix(int64(15*i), 0), Value: v})
-		}
-		return all
+// Each page shows a measure once, for the last minute, although the newest sample differs from it.
+func TestPromoteComesWithTheFiguresOfBothVersions(t *testing.T) {
+	c, p := newRolloutCluster(t), newStackPage(t)
+	p.snap = c.snapshot()
+	p.snap.nodes = &api.ListNodesResponse{}
+	s, canaries := &session{client: c}, canaryTraffic{}
+	overview := func() string {
+		canaries["shop/web"] = &polled[api.GetUsageResponse]{value: c.usage, at: time.Now().Add(time.Hour)}
+		return s.attention(t.Context(), p.snap, diagnosis{}, canaries, false).Render()
 	}
-	none := math.NaN()
-	measured := map[string]*load.Service{"aaa": {Requests: 1, Errors: 100}, "bbb": {Requests: 3}}
-	current := withLastMinute(measured, map[string]load.TrafficHistory{"aaa": {
-		Requests: samples(50, 1, 0, 4, 3), Errors: samples(100, 4, none, 0, 0), P99: samples(9, 0.1, none, 0.2, 0.1),
-	}})
-	require.Equal(t, []versionFigure{{"Requests", "2/s", ""}, {"Errors", "0.5%", ""}, {"Latency (p99)", "200 ms", ""}},
-		versionFigures(current, "aaa"))
-	require.Equal(t, "3/s", versionFigures(current, "bbb")[0].Value, "it has no history yet")
+	p.has(overview(), "no HTTP requests to compare", "Promote")
+
+	c.usage.Nodes = map[string]*api.NodeUsage{"n": {Time: timestamppb.Now(), Traffic: &api.TrafficHistory{
+		Interval: durationpb.New(15 * time.Second), Until: timestamppb.Now(), Length: 8,
+		Versions: []*api.VersionTraffic{
+			{Service: "shop/web", Version: "aaa", Intervals: []*api.TrafficInterval{
+				{Requests: 180, FirstBucket: 10, Latency: []uint32{180}},
+			}},
+			{Service: "shop/web", Version: "bbb", Intervals: []*api.TrafficInterval{
+				{Age: 4, Requests: 900, Failures: 900, FirstBucket: 50, Latency: []uint32{900}},
+				{Age: 3, Requests: 299, Failures: 20, FirstBucket: 20, Latency: []uint32{299}},
+				{Requests: 1, Failures: 1, FirstBucket: 40, Latency: []uint32{1}},
+			}},
+		},
+	}}}
+	p99 := func(bucket int) string { return chart.Seconds.Format(api.LatencyBound(bucket).Seconds()) }
+	p.has(overview(), "Last minute", `Old<td class="">3/s<td class="">0%<td class="">`+p99(10),
+		`New<td class="">5/s<td class="bad">7%<td class="">`+p99(20), "!did not report")
+	c.expect(t, []string{"Last minute", ">3/s<", p99(10), "Last minute", ">5/s<", ">7%<", p99(20)}, "<b>100%")
+
+	c.usage.Silent = map[string]string{"far": "timeout"}
+	p.has(overview(), "did not report their traffic: far.")
+	require.Contains(t, compareVersions(c.status.Rollout, nil, errors.New("no leader")).Note, "unknown: no leader")
+}
+
+func TestAnOperatorsRollbackIsWordedAsOne(t *testing.T) {
+	c := newRolloutCluster(t)
+	r := c.status.Rollout
+	r.Plain, r.From, r.To, c.status.Signals = true, r.To, r.From, c.status.Signals[1:]
+	r.Journal = append(r.Journal[:1], &api.Op{Kind: api.OpReplace, Slots: []string{"shop/web.2"}, BegunAt: r.CreatedAt})
+	unwanted := []string{"Strategy", `id="source"`, "Rolling out", "Rolled out", "Finish the rollout", "<b>new"}
+	c.expect(t, []string{
+		"Rollback of shop/web", "Rolling back to web:1", "Abort the rollback", "Roll back web.2", "Finish the rollback",
+		"Outgoing", "web:2", "Restored", "web:1",
+	}, unwanted...)
+	r.Outcome = api.OutcomeSucceeded
+	c.expect(t, []string{"notice good", "Rolled back to web:1"}, unwanted...)
+	r.Outcome, r.Phase = api.OutcomeRolledBack, api.PhaseRollback
+	r.Journal = append(r.Journal,
+		endedOp(&api.Op{Kind: api.OpBegin, Text: "rollback"}, true), endedOp(&api.Op{Kind: api.OpSucceed}, true))
+	c.expect(t, []string{"undone, so the service runs web:2", "Finish undoing the rollback"}, "Rolled back to")
+}
+
+func TestRollBackIsOfferedDuringARollout(t *testing.T) {
+	c, p := newRolloutCluster(t), newStackPage(t)
+	c.earlier, p.snap = 1, c.snapshot()
+	p.snap.stacks[0].Services[0].Converged = true
+	r := c.status.Rollout
+	for _, next := range []func(){
+		func() {}, func() { r.Journal[2].Kind = api.OpPause }, func() { r.Outcome = api.OutcomePaused },
+	} {
+		next()
+		for _, address := range []string{"/rollout/shop/web", "/service/shop/web"} {
+			p.has(p.openWith(c, address)(), "Roll shop/web back to its version in release 1?")
+		}
+	}
 }
 
 func TestRolloutSuccessDoesNotHideABrokenService(t *testing.T) {
@@ -268,27 +318,6 @@ func TestRolloutSuccessDoesNotHideABrokenService(t *testing.T) {
 	c.expect(t, []string{"notice good", "Rolled out web:2"})
 	c.status.Status = &api.ServiceStatus{State: api.ServiceFailing, Reason: evil}
 	c.expect(t, []string{"notice bad", "The service is now failing."})
-}
-
-func TestRolloutMeterAveragesOverItsWindow(t *testing.T) {
-	var m rolloutMeter
-	snap, start := &snapshot{}, time.Now()
-	for i, requests := range []uint64{0, 0, 0, 60} {
-		at := start.Add(time.Duration(i) * 2 * time.Second)
-		snap.at, snap.usageAt, snap.before = at, at, snap.usage
-		snap.usage = &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{"n": {
-			Time:     timestamppb.New(at),
-			Services: []*api.ServiceTraffic{{Service: "shop/web", Version: "bbb", Requests: requests}},
-		}}}
-		m.measure(snap, "shop/web")
-	}
-	if got := versionFigures(m.measure(snap, "shop/web"), "bbb")[0].Value; got != "10/s" {
-		t.Errorf("60 requests in 6 seconds are shown as %s", got)
-	}
-	snap.at = snap.at.Add(time.Minute)
-	if got := m.measure(snap, "shop/web"); got != nil {
-		t.Errorf("old answers count as current: %v", got)
-	}
 }
 
 func TestRolloutVersionsWithOneImage(t *testing.T) {

@@ -26,14 +26,9 @@ type versionSide struct {
 	Values             []string // of the fields in which the versions differ
 }
 
-// rolloutVersions returns the card with the traffic split and both versions. hadTraffic tells whether the service had
-// requests during the last hour.
-func rolloutVersions(
-	snap *snapshot, status *api.RolloutStatus, current map[string]*load.Service, hadTraffic bool,
-) *tree.Element {
-	r := status.Rollout
-	hasTraffic := hadTraffic || current[r.FromVersion] != nil && current[r.FromVersion].Requests > 0 ||
-		current[r.ToVersion] != nil && current[r.ToVersion].Requests > 0
+// rolloutVersions returns the card with the traffic split and both versions.
+func rolloutVersions(snap *snapshot, status *api.RolloutStatus, traffic map[string]load.TrafficHistory) *tree.Element {
+	r, hasTraffic := status.Rollout, len(traffic) > 0
 	column := func(side versionSide, version string) *tree.Element {
 		id := "version:" + side.Class
 		tasks := snap.tasksOf(func(t *api.Task) bool {
@@ -43,7 +38,7 @@ func rolloutVersions(
 		items := append([]*tree.Element{element(id+":name", "rollout-side", side)},
 			versionTiles(snap, id, side.Label, tasks)...)
 		if hasTraffic {
-			items = append(items, element(id+":figures", "rollout-figures", versionFigures(current, version)))
+			items = append(items, element(id+":figures", "rollout-figures", trafficFigures(traffic[version])))
 		}
 		return group(id, "version "+side.Class, items...)
 	}
@@ -53,20 +48,23 @@ func rolloutVersions(
 		oldColumn = column(old, r.FromVersion)
 		isReachable := len(r.To.GetPorts())+len(r.To.GetRoutes()) > 0
 		if t := status.Traffic; t != nil && (hasTraffic || t.Steered || isReachable) {
-			split = element("split", "rollout-split", t)
+			split = element("split", "rollout-split", struct {
+				*api.TrafficSplit
+				rolloutTerms
+			}{t, termsOf(r)})
 		}
 	}
 	return card{}.element("versions", split, group("sides", "sides", oldColumn, column(new, r.ToVersion)))
 }
 
 func versionSides(r *api.Rollout) (old, new versionSide) {
-	names := versionNamesOf(r)
-	old = versionSide{Class: "old", Label: "Old", Name: names.old, IsImage: names.areImages}
-	new = versionSide{Class: "new", Label: "New", Name: names.new, IsImage: names.areImages}
+	names, terms := versionNamesOf(r), termsOf(r)
+	old = versionSide{Class: "old", Label: capitalized(terms.Old), Name: names.old, IsImage: names.areImages}
+	new = versionSide{Class: "new", Label: capitalized(terms.New), Name: names.new, IsImage: names.areImages}
 	if names.areImages {
 		return old, new
 	}
-	old.Name, new.Name = fmt.Sprintf("Before release %d", r.Release), capitalized(names.new)
+	old.Name, new.Name = fmt.Sprintf("Before release %d", r.Release), fmt.Sprintf("Release %d", r.Release)
 	changes := taskChanges(r)
 	if image := r.To.GetTask().GetImage(); image != "" && image == r.From.GetTask().GetImage() {
 		old.Values, new.Values = []string{spec.ShortImage(image)}, []string{spec.ShortImage(image)}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"orch/builtins"
 	"orch/cmd/internal/cli"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
@@ -37,7 +38,7 @@ func opWords(op *api.Op, isRollback bool) (text, note string) {
 		return "Check " + rollout.ProbeText(op.Probe), ""
 	case api.OpAnalyze:
 		return "Watch " + rollout.ProbeText(op.Probe),
-			cli.Counted(int(op.Count), "sample") + ", " + op.Interval.AsDuration().String() + " apart"
+			cli.Counted(int(op.Count), "sample") + ", " + builtins.DurationText(op.Interval) + " apart"
 	case api.OpTraffic:
 		if op.Mirror > 0 {
 			note = fmt.Sprintf("Also mirror %d%% of the requests to it", op.Mirror)
@@ -63,6 +64,17 @@ func opWords(op *api.Op, isRollback bool) (text, note string) {
 		return failWords(op), ""
 	}
 	return rollout.Text(op), ""
+}
+
+// undoWords returns the text of an op that starts or ends the undoing of an operator's rollback, or else "".
+func undoWords(op *api.Op, isUndoing bool) string {
+	switch {
+	case op.Kind == api.OpBegin, op.Kind == api.OpFail && op.Policy == api.OnFailureRollback:
+		return "Undo the rollback"
+	case op.Kind == api.OpSucceed && isUndoing:
+		return "Finish undoing the rollback"
+	}
+	return ""
 }
 
 func replaceWords(op *api.Op, isRollback bool) (text, note string) {

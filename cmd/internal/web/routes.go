@@ -25,12 +25,12 @@ func (s *session) routes(q url.Values) content {
 		}
 		head := heading{Title: "Routes", Text: "The hostnames that the cluster serves, and their certificates."}
 		shown, pages := paged(r.Routes, rowsPerPage, q, "page")
-		return pageOf(head.element(), snap.routeTable(card{}, shown), pages.element("pages")), nil
+		return pageOf(head.element(), snap.routeTable(card{}, shown, r.Routes), pages.element("pages")), nil
 	}
 }
 
-// routeTable lists routes that are sorted by hostname. The buttons act on a hostname, so its first row has them.
-func (s *snapshot) routeTable(c card, routes []*api.RouteStatus) *tree.Element {
+// routeTable lists some of all routes, sorted by hostname. The buttons act on a hostname, so its first row has them.
+func (s *snapshot) routeTable(c card, routes, all []*api.RouteStatus) *tree.Element {
 	var rows []row
 	for i, r := range routes {
 		target := cell{Links: []link{s.linkToService(r.Service)}, Note: r.HandOver}
@@ -38,8 +38,8 @@ func (s *snapshot) routeTable(c card, routes []*api.RouteStatus) *tree.Element {
 			target = cell{Text: "Redirects to " + r.Redirect, Note: r.HandOver}
 		}
 		var actions cell
-		if s.may(api.RoleDeploy) && (i == 0 || routes[i-1].Host != r.Host) {
-			actions.Buttons = routeButtons(r)
+		if i == 0 || routes[i-1].Host != r.Host {
+			actions.Buttons = s.offer(routeButtons(r, stacksServing(r.Host, all))...)
 		}
 		rows = append(rows, row{fmt.Sprint(r.Host, r.Path, ":", r.Spec.GetPrefix(), ":", r.Service), []cell{
 			{Text: r.Host + strings.TrimSuffix(r.Path, "/"), Address: s.routeAddress(r)}, s.routeState(r), target,
@@ -112,11 +112,22 @@ func routeCertificate(r *api.RouteStatus, now time.Time) cell {
 	return out
 }
 
-func routeButtons(r *api.RouteStatus) (all []button) {
-	host := map[string]string{"host": r.Host}
+// stacksServing returns the stacks that the maintenance of a hostname affects.
+func stacksServing(host string, routes []*api.RouteStatus) (stacks []string) {
+	for _, r := range routes {
+		if r.Spec != nil && r.Spec.Host == host && spec.SeesRequests(r.Spec) {
+			stack, _ := spec.SplitServiceID(r.Service)
+			stacks = append(stacks, stack)
+		}
+	}
+	return stacks
+}
+
+func routeButtons(r *api.RouteStatus, stacks []string) (all []button) {
+	host := map[string]string{"host": r.Host, "stack": strings.Join(stacks, " ")}
 	if r.Certificate.GetState() == api.CertificateFailing {
 		all = append(all, button{
-			Label: "Retry", Action: "retry-route", Fields: host,
+			Label: "Retry", Action: "retry-route", Fields: map[string]string{"host": r.Host}, // all stacks share a CA
 			Title: "Request the certificate now. CAs limit failed attempts, so fix the cause first.",
 		})
 	}

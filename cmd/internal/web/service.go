@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"connectrpc.com/connect"
 
@@ -17,12 +18,15 @@ import (
 	"orch/engine/state"
 )
 
-// service is the view of a service: what is wrong with it, its charts, its tasks and its log. A job has its own view.
+// service is the view of a service: what is wrong with it, its charts, tasks, log and configuration. A job has its own
+// view.
 func (s *session) service(id string, q url.Values) content {
 	job := s.job(id, q)
 	var usage recent[api.GetUsageResponse]
 	var explanation recent[api.Explanation]
 	var scaling serviceScaling
+	var details serviceDetails
+	var rollback serviceRollback
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		svc := snap.service(id)
 		switch {
@@ -39,20 +43,24 @@ func (s *session) service(id string, q url.Values) content {
 		s.loadServiceUsage(ctx, &usage, id)
 		tasks := snap.tasksOf(func(t *api.Task) bool { return t.ServiceId == id })
 		rollout := s.rolloutNotice(ctx, snap, id)
-		head := serviceHeading(snap, id, tasks)
+		rollout.Comparison = compareVersions(svc.Rollout, usage.response, usage.err)
+		s.loadDetails(ctx, &details, snap, id)
+		head := serviceHeading(snap, id, tasks, details.response.GetDeployRefusal())
+		back, noRollback := rollback.button(ctx, s.client, snap, id)
+		head.Buttons = append(head.Buttons, back...)
 		return pageOf(slices.Concat([]*tree.Element{
 			head.element(),
 			serviceProblem(svc, head.State, explanation.response, rollout.Tone != ""),
-			rollout.element("rollout:" + id),
+			rollout.element("rollout:" + id), noRollback,
 		}, scaling.elements(ctx, s.client, id, svc), []*tree.Element{
-			serviceCharts(usage, id),
+			serviceCharts(usage, id, svc.Autoscale != nil),
 			taskList(snap, tasks, usage.response, pathOf("service", id), q),
 			logCard(pathOf("service", id), q, "span-8"),
-		}, diagnosisFolds(snap, id, explanation))...), nil
+		}, serviceConfiguration(details), diagnosisFolds(snap, id, explanation))...), nil
 	}
 }
 
-func serviceHeading(snap *snapshot, id string, tasks []*api.Task) heading {
+func serviceHeading(snap *snapshot, id string, tasks []*api.Task, deployRefusal string) heading {
 	svc := snap.service(id)
 	stack, name := spec.SplitServiceID(id)
 	h := heading{Title: name, State: snap.serviceBadge(stack, svc)}
@@ -70,11 +78,13 @@ func serviceHeading(snap *snapshot, id string, tasks []*api.Task) heading {
 	h.Facts = append(h.Facts,
 		fact{cli.Plural(len(urls), "URL"), cell{Links: urls}}, fact{cli.Plural(len(ports), "Port"), cell{Links: ports}})
 	if r := svc.Rollout; r != nil {
-		h.Facts = append(h.Facts,
-			fact{"Latest rollout", cell{Text: badgeOf(render.RolloutState(r)).Text, Address: pathOf("rollout", id)}})
+		text := rolloutStateOf(&api.RolloutStatus{Rollout: r}).badge.Text
+		h.Facts = append(h.Facts, fact{"Latest " + termsOf(r).Noun, cell{Text: text, Address: pathOf("rollout", id)}})
 	}
-	if snap.may(api.RoleDeploy) && !snap.stack(stack).Stopped {
-		h.Buttons = serviceButtons(id, svc)
+	if deployRefusal != "" {
+		h.Text = "You need a grant to scale or restart it: " + strings.Join(strings.Fields(deployRefusal), " ")
+	} else if !snap.stack(stack).Stopped {
+		h.Buttons = snap.offer(serviceButtons(id, svc)...)
 	}
 	return h
 }
@@ -100,7 +110,7 @@ func serviceImageFacts(svc *api.ServiceStatus, tasks []*api.Task, imageByTask ma
 	for _, image := range others {
 		add("Image", image)
 	}
-	if svc.Rollout != nil && svc.Version == svc.Rollout.FromVersion {
+	if svc.Rollout != nil && (svc.Rollout.Plain || svc.Version == svc.Rollout.FromVersion) {
 		add("Restored image", own)
 	} else {
 		add("New image", own)

@@ -14,6 +14,7 @@ import (
 )
 
 var serviceActions = map[string]action{
+	"rollback-service": rollBackService,
 	"restart": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
 		request := &api.RestartServiceRequest{Service: f.Get("service")}
 		r, err := answer(c.RestartService(ctx, connect.NewRequest(request)))

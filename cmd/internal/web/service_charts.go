@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -24,19 +25,25 @@ func (s *session) loadServiceUsage(ctx context.Context, usage *recent[api.GetUsa
 }
 
 // serviceCharts returns the charts of a service's traffic, if it had any, and of what its tasks use on average.
-func serviceCharts(usage recent[api.GetUsageResponse], id string) *tree.Element {
+func serviceCharts(usage recent[api.GetUsageResponse], id string, hasAutoscale bool) *tree.Element {
 	var all []chart.Spec
 	traffic := load.Traffic(usage.response, id)
 	if slices.ContainsFunc(traffic.Requests, func(s load.Sample) bool { return s.Value > 0 }) {
 		all = []chart.Spec{
 			{Title: "Requests", Unit: chart.PerSecond, Series: []chart.Series{{Samples: traffic.Requests}}},
 			{Title: "Errors", Unit: chart.Percent, Series: []chart.Series{{Samples: traffic.Errors}}},
-			{Title: "Latency", Unit: chart.Seconds, Series: []chart.Series{{Name: "p99", Samples: traffic.P99}}},
+			{Title: "Latency (p99)", Unit: chart.Seconds, Series: []chart.Series{{Samples: traffic.P99}}},
+		}
+		for i, f := range trafficFigures(traffic) {
+			all[i].Figure = chart.Figure{Value: f.Value, Window: "last minute"}
+		}
+		if hasAutoscale { // its card has the rate of requests that the policy acts on
+			all[0].Figure = chart.Figure{}
 		}
 	}
 	isOwn := func(task string) bool { return strings.HasPrefix(task, id+".") }
 	for _, s := range taskChartSpecs(usage.response, isOwn) {
-		s.Series[0].Name = "per task"
+		s.Title += " per task"
 		all = append(all, s)
 	}
 	return taskChartRow(usage, all, load.NodesWithoutTraffic(usage.response)...)
@@ -60,10 +67,37 @@ func chartGaps(usage *api.GetUsageResponse, withoutTraffic []string) *tree.Eleme
 
 func taskChartSpecs(usage *api.GetUsageResponse, isWanted func(task string) bool) []chart.Spec {
 	cpus, memory := load.TaskHistory(usage, isWanted)
-	return []chart.Spec{
+	all := []chart.Spec{
 		{Title: "CPU", Unit: chart.CPUs, Series: []chart.Series{{Samples: cpus}}},
 		{Title: "Memory", Unit: chart.Bytes, Series: []chart.Series{{Samples: memory}}},
 	}
+	var recentCPUs, currentMemory []float64
+	for _, s := range cpus {
+		if cpus[len(cpus)-1].At.Sub(s.At) < time.Minute && !math.IsNaN(s.Value) {
+			recentCPUs = append(recentCPUs, s.Value)
+		}
+	}
+	for _, n := range usage.GetNodes() {
+		for _, t := range n.GetTasks() {
+			if isWanted(t.TaskId) {
+				currentMemory = append(currentMemory, float64(t.Memory)) // as in the list of tasks
+			}
+		}
+	}
+	all[0].Figure = meanFigure(chart.CPUs, recentCPUs, "last minute")
+	all[1].Figure = meanFigure(chart.Bytes, currentMemory, "now")
+	return all
+}
+
+func meanFigure(unit chart.Unit, values []float64, window string) chart.Figure {
+	if len(values) == 0 {
+		return chart.Figure{}
+	}
+	sum := 0.0
+	for _, v := range values {
+		sum += v
+	}
+	return chart.Figure{Value: unit.Format(sum / float64(len(values))), Window: window}
 }
 
 // taskChartRow returns charts of one series each, over the same time: since the oldest sample, for an hour at most. It

@@ -101,8 +101,9 @@ func loadCell(l *api.Load) cell {
 		values = append(values, key+" = "+chart.Number.Format(l.Values[key]))
 	}
 	return cell{Note: strings.Join(values, ", "), Text: fmt.Sprintf(
-		"%s requests/s, %.0f in flight, %.0f queued, %s CPU, %s ready", chart.Number.Format(l.Requests), l.InFlight,
-		l.Queue, chart.CPUs.Format(l.Cpus), cli.Counted(int(l.Ready), "task"))}
+		"%s requests/s over 6 seconds, %.0f in flight, %.0f queued, %s total CPU over a minute, %s ready",
+		chart.Number.Format(l.Requests), l.InFlight, l.Queue, chart.CPUs.Format(l.Cpus),
+		cli.Counted(int(l.Ready), "task"))}
 }
 
 // decisionRows returns the changes of a count, newest first.

@@ -113,9 +113,10 @@ func (c *scalingCluster) has(t *testing.T, address string, texts ...string) {
 
 func TestServiceWithAutoscale(t *testing.T) {
 	c := newScalingCluster()
-	c.has(t, "/service/shop/web", "requests <b>120/s</b>", "(right axis) <b>3</b>", "0 to 20 tasks", `{"target":70}`,
+	c.has(t, "/service/shop/web", "120 requests/s over 6", "!<b>120", "(right axis)", "0 to 20 tasks", `{"target":70}`,
 		"2 tasks</span><small>why <script>", "a release hasn't finished", "if it stays unused", "gnp = 7",
-		"1 → 3", "Policy wanted 3 tasks", "200 requests/s, 9 in flight, 4 queued, 50% CPU, 1 task ready",
+		"1 → 3", "Policy wanted 3 tasks",
+		"200 requests/s over 6 seconds, 9 in flight, 4 queued, 50% total CPU over a minute, 1 task ready",
 		"a request arrived at node a", "This pins", "!creates a new release", "!Resume autoscaling")
 	c.has(t, "/stack/shop", "autoscales: 0 to 20")
 
@@ -155,7 +156,7 @@ func TestScalingChartShowsTheLoadThatThereIs(t *testing.T) {
 	}}
 	shown := func() string {
 		line := chart.Draw(scalingChart(r)).Lines[0]
-		return line.Name + " " + line.Last
+		return line.Name + " " + line.Peak
 	}
 	require.Equal(t, "requests 120/s", shown())
 	clear(r.Load.Requests)

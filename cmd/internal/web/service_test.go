@@ -114,15 +114,15 @@ func TestServiceCharts(t *testing.T) {
 	}}}}
 	c.usage = &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{"n": node}}
 	page := c.text(t, "/service/shop/web")
-	require.Contains(t, page, "<b>25%</b>")
+	require.Contains(t, page, "<b>17.5%</b> last minute")
 	require.NotContains(t, page, "Requests")
-	require.Contains(t, page, "per task <b>")
+	require.Contains(t, page, "CPU per task")
 	require.Contains(t, page, "they run an older version of orch: n.")
 
 	node.Traffic = &api.TrafficHistory{Until: now, Interval: interval, Length: 1, Versions: []*api.VersionTraffic{
 		{Service: "shop/web", Intervals: []*api.TrafficInterval{{Requests: 30}}},
 	}}
-	require.Contains(t, c.text(t, "/service/shop/web"), "<b>2/s</b>")
+	require.Contains(t, c.text(t, "/service/shop/web"), "<b>2/s</b> last minute")
 
 	c.usage.Silent = map[string]string{"far": "timeout", evil: "timeout"}
 	require.Contains(t, c.text(t, "/service/shop/web"), " and far.")

@@ -115,12 +115,6 @@ func (s *snapshot) tasksByNode() map[string][]*api.Task {
 	return all
 }
 
-// may reports whether the operator has a role, or one that may do more.
-func (s *snapshot) may(role string) bool {
-	rank := map[string]int{api.RoleView: 1, api.RoleDeploy: 2, api.RoleAdmin: 3}
-	return rank[s.info.Role] >= rank[role]
-}
-
 // tasksOf returns tasks, sorted by id.
 func (s *snapshot) tasksOf(wanted func(*api.Task) bool) []*api.Task {
 	all := slices.DeleteFunc(slices.Clone(s.tasks.Tasks), func(t *api.Task) bool { return !wanted(t) })

@@ -19,6 +19,7 @@ import (
 func (s *session) stack(name string) content {
 	var releases stackReleases
 	var listed listedVolumes
+	canaries := canaryTraffic{}
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		st := snap.stack(name)
 		if st == nil {
@@ -33,7 +34,9 @@ func (s *session) stack(name string) content {
 		items := []*tree.Element{stackHeading(snap, st).element(), stackFailure(st)}
 		for _, svc := range st.Services {
 			id := spec.ServiceID(name, svc.Name)
-			items = append(items, s.rolloutNotice(ctx, snap, id).element("rollout:"+id))
+			n := s.rolloutNotice(ctx, snap, id)
+			n.Comparison = canaries.compare(ctx, s.client, svc.Rollout)
+			items = append(items, n.element("rollout:"+id))
 		}
 		items = append(items, stackServices(snap, st), s.stackRoutes(ctx, snap, st))
 		var dependencies *tree.Element
@@ -51,11 +54,7 @@ func (s *session) stack(name string) content {
 
 func stackHeading(snap *snapshot, st *api.StackStatus) heading {
 	var urls cell
-	var ready, want int32
 	for _, svc := range st.Services {
-		if svc.Mode != api.ModeJob {
-			ready, want = ready+svc.Ready, want+svc.Want
-		}
 		for _, u := range svc.Urls {
 			urls.Links = append(urls.Links, urlLink(u))
 		}
@@ -63,27 +62,25 @@ func stackHeading(snap *snapshot, st *api.StackStatus) heading {
 	if shown := 4; len(urls.Links) > shown {
 		urls.Links = append(urls.Links[:shown], link{fmt.Sprintf("%d more", len(urls.Links)-shown), "#routes"})
 	}
-	tasks := fmt.Sprintf("%d of %d ready", ready, want)
-	if want == 0 && isStackAsleep(st) {
-		tasks = "none while it sleeps"
-	}
 	h := heading{Title: st.Stack, State: snap.stackBadge(st), Facts: []fact{
 		{"Release", cell{Text: fmt.Sprint(st.Release)}},
-		{"Tasks", cell{Text: tasks}},
+		{"Tasks", cell{Text: readyTasks(st)}},
 		{"Expires", cell{Text: dayAndMinute(st.ExpiresAt)}},
 		{"URLs", urls},
-	}, Buttons: []button{{Label: "Events", Address: eventFilter{Stack: st.Stack}.address("")}}}
+	}, Buttons: linkButton("Events", eventFilter{Stack: st.Stack}.address(""))}
 	fields := map[string]string{"stack": st.Stack}
 	switch {
-	case !snap.may(api.RoleDeploy) || st.Removed:
+	case st.Removed:
 	case st.Stopped:
-		h.Buttons = append(h.Buttons, button{Label: "Start", Style: primary, Action: "start", Fields: fields})
+		start := button{Label: "Start", Style: primary, Action: "start", Fields: fields}
+		h.Buttons = append(h.Buttons, snap.offer(start)...)
 	default:
 		ask := &question{
 			Title: "Stop stack " + st.Stack + "?", Confirm: "Stop the stack",
 			Text: []string{"All of its tasks stop. Its releases and volumes are kept, and you can start it again."},
 		}
-		h.Buttons = append(h.Buttons, button{Label: "Stop", Style: danger, Action: "stop", Fields: fields, Ask: ask})
+		stop := button{Label: "Stop", Style: danger, Action: "stop", Fields: fields, Ask: ask}
+		h.Buttons = append(h.Buttons, snap.offer(stop)...)
 	}
 	return h
 }
@@ -133,6 +130,9 @@ func stackServices(snap *snapshot, st *api.StackStatus) *tree.Element {
 		}
 		if r := svc.Rollout; r != nil && r.Outcome == "" && r.FromVersion != "" && svc.State == api.ServiceUpdating {
 			image.Note = fmt.Sprintf("rolling out: %d of %d updated", svc.Updated, svc.Want)
+			if r.Plain {
+				image.Note = fmt.Sprintf("%d of %d rolled back", svc.Updated, svc.Want)
+			}
 		}
 		var ports []string
 		for _, p := range svc.Ports {
@@ -177,7 +177,7 @@ func (s *session) stackRoutes(ctx context.Context, snap *snapshot, st *api.Stack
 		stack, _ := spec.SplitServiceID(r.Service)
 		return stack != st.Stack
 	})
-	return snap.routeTable(card{Title: "Routes", More: link{"All routes", routesSection.Address}}, own)
+	return snap.routeTable(card{Title: "Routes", More: link{"All routes", routesSection.Address}}, own, r.Routes)
 }
 
 func stackVolumes(stack string, listed listedVolumes) *tree.Element {

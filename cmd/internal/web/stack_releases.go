@@ -32,7 +32,7 @@ type stackReleases struct {
 }
 
 func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, snap *snapshot, st *api.StackStatus) {
-	mayRollBack := snap.may(api.RoleDeploy) && !st.Removed
+	mayRollBack := snap.may("rollback", st.Stack) && !st.Removed
 	version := fmt.Sprint(st.Release, st.Outcome, st.Phase, st.Stopped, mayRollBack)
 	if version == c.version && snap.at.Sub(c.at) < releasesEvery {
 		return
@@ -53,7 +53,7 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, sna
 		if i == 0 {
 			c.newest = release.Spec
 		} else if mayRollBack {
-			item.Buttons = []button{rollbackButton(previews, client, st, r.Releases[0], release)}
+			item.Buttons = snap.offer(rollbackButton(previews, client, st, r.Releases[0], release)...)
 		}
 		if i+1 < len(r.Releases) {
 			item.Previous = r.Releases[i+1].Number
@@ -76,7 +76,7 @@ type releaseItem struct {
 	IsNewest bool
 	Previous uint64 // the release that Changes compares it with; 0: none is kept
 	Changes  []releaseChange
-	Buttons  []button
+	Buttons  []offered
 }
 
 type releaseChange struct {

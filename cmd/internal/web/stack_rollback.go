@@ -15,8 +15,8 @@ import (
 )
 
 // rollbackButton returns the button that deploys release r again. Its question shows the cluster's preview, or if
-// there is none, how r differs from the newest release.
-func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus, newest, r *api.Release) button {
+// there is none, how r differs from the newest release. It returns none if the operator lacks a grant for r.
+func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus, newest, r *api.Release) []button {
 	origin := strings.TrimSuffix(r.Cause+" by "+r.By, " by ")
 	text := []string{fmt.Sprintf("Release %d (%s) is deployed again as a new release, with the parameters and "+
 		"replica counts that it had. If an operator had scaled a service to 0 in that release, and the service is "+
@@ -29,25 +29,35 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 	}
 	dryRun := &api.RollbackStackRequest{Stack: r.Stack, Release: r.Number, Confirm: true}
 	preview, err := answer(c.RollbackStack(ctx, connect.NewRequest(dryRun)))
+	if connect.CodeOf(err) == connect.CodePermissionDenied {
+		return nil
+	}
 	if err != nil {
 		text = append(text, "The rollback could not be previewed: "+clients.Explain(err))
 		preview = &api.ApplyResponse{Changes: spec.Changes(newest.Spec, r.Spec)}
 	}
-	text = append(text, describeRollback(preview.Changes)...)
-	for _, w := range preview.Warnings {
-		text = append(text, "Warning: "+w)
-	}
-	if data := render.UnusedSnapshots(preview); data != "" {
-		text = append(text, data)
-	}
-	return button{
+	text = append(text, describePreview(preview)...)
+	return []button{{
 		Label: "Roll back", Style: danger, Action: "rollback",
 		Fields: map[string]string{"stack": r.Stack, "release": fmt.Sprint(r.Number)},
 		Ask: &question{
 			Title: fmt.Sprintf("Roll stack %s back to release %d?", r.Stack, r.Number), Text: text,
 			Confirm: fmt.Sprintf("Roll back to release %d", r.Number),
 		},
+	}}
+}
+
+// describePreview returns the paragraphs about the dry run of a rollback.
+func describePreview(preview *api.ApplyResponse) []string {
+	text := append(describeRollback(preview.Changes),
+		"The rollback follows the `rollback` policy instead of the strategy, and replaces any rollout in progress.")
+	for _, w := range preview.Warnings {
+		text = append(text, "Warning: "+w)
 	}
+	if data := render.UnusedSnapshots(preview); data != "" {
+		text = append(text, data)
+	}
+	return text
 }
 
 // describeRollback returns the paragraphs about the changes of a rollback: first all that it removes.

@@ -240,3 +240,14 @@ func TestRollbackQuestion(t *testing.T) {
 	p.client.releases[1].By = "ann"
 	p.has(p.open("/stack/shop")(), "Release 1 (deploy by ann) is")
 }
+
+func TestStacksHaveASection(t *testing.T) {
+	_, b := serve(t, newFake(1))
+	for _, path := range []string{"/stacks", "/stack/shop", "/service/shop/web"} {
+		storagePageHas(b, path, `<a href="/stacks" aria-current="true">Stacks</a>`)
+	}
+	p := newStackPage(t)
+	p.has(p.open("/stacks")(), `href="/stack/shop"`, `bad">failing`, "1 of 1 ready", `href="https://shop.test:8443"`)
+	p.snap.stacks = nil
+	p.has(p.open("/stacks")(), "Deploy your first stack")
+}

@@ -57,6 +57,8 @@ func (s *snapshot) serviceBadge(stack string, svc *api.ServiceStatus) badge {
 		return b
 	case svc.Ready == 0 && slices.ContainsFunc(s.tasks.GetTasks(), fitsNowhere):
 		return unplaced
+	case svc.State == api.ServiceUpdating && svc.Rollout.GetPlain():
+		return badgeOf(api.ServiceRollingBack)
 	case rolloutAwaitsSignal(svc.Rollout):
 		return awaitsOperator
 	}

@@ -46,11 +46,11 @@ func (c *runsCluster) CancelBackup(
 }
 
 func TestCancelOnlyTheBackupsThatWereShown(t *testing.T) {
-	c, snap := &runsCluster{runs: []string{"a", "b"}}, newStackPage(t).snap
+	c := &runsCluster{runs: []string{"a", "b"}}
 	all := c.statuses()
-	b := backupButtons(snap, all[0], all)[0]
+	b := backupButtons(all[0], all)[0]
 	require.Contains(t, strings.Join(b.Ask.Text, " "), "to-b")
-	require.NotEqual(t, b.DialogID(), backupButtons(snap, all[1], all)[0].DialogID())
+	require.NotEqual(t, b.DialogID(), backupButtons(all[1], all)[0].DialogID())
 	form := url.Values{}
 	for name, value := range b.Fields {
 		form.Set(name, value)
@@ -131,7 +131,7 @@ func TestRestoreDialog(t *testing.T) {
 		Warnings: []string{"backup bbbb is newer, but is skipped; `--backup bbbb` chooses it anyway"},
 	}
 	show := func(r *api.RestoreVolumeRequest) string {
-		return describeRestore(r, plan).element(p.snap, api.RoleDeploy, "/").Render()
+		return describeRestore(r, plan).element(p.snap, "/").Render()
 	}
 	p.has(show(&api.RestoreVolumeRequest{Volume: "shop/data"}), "within 48 hours", "nothing is overwritten",
 		"but is skipped.", "!--backup", `href="/volume/shop/data?restore=bbbb"`)

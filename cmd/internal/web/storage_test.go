@@ -35,7 +35,7 @@ func TestStoragePages(t *testing.T) {
 	for path, wanted := range map[string][]string{
 		"/volumes":                             {`href="/volume/shop/data"`, `badge warn">late`, "Trash"},
 		"/volume/shop/data":                    {"aaaaaaaa", "never verified"},
-		"/volume/shop/data?move=n3":            {"From n1 to n3", "This needs the role"},
+		"/volume/shop/data?move=n3":            {"From n1 to n3", "have permission"},
 		"/volume/shop/data?restore=aaaaaaaa11": {"1m30s of writes", "goes to the trash"},
 		"/backups":                             {"s3:s3.test/bucket", "shop/data: late"},
 		"/images":                              {`badge bad">0 of 3`, "releases 1-2 of shop", "node n3"},

@@ -20,6 +20,7 @@ import (
 func (s *session) task(id string, q url.Values) content {
 	var usage recent[api.GetUsageResponse]
 	var explanation recent[api.Explanation]
+	var details serviceDetails
 	isWanted := func(task string) bool { return task == id }
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		t := taskNamed(snap.tasks.Tasks, id)
@@ -36,8 +37,13 @@ func (s *session) task(id string, q url.Values) content {
 		if t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING {
 			s.loadServiceUsage(ctx, &usage, t.ServiceId)
 			charts = taskChartRow(usage, taskChartSpecs(usage.response, isWanted))
-			if snap.may(api.RoleDeploy) {
-				console, logClass = element("enter", "console", id), "span-7"
+			if stack, _ := spec.SplitServiceID(t.ServiceId); snap.may("console", stack) {
+				if len(snap.info.Stacks) > 0 { // only teams need grants
+					s.loadDetails(ctx, &details, snap, t.ServiceId)
+				}
+				if !slices.Contains(details.response.GetClosedVersions(), t.Version) {
+					console, logClass = element("enter", "console", id), "span-7"
+				}
 			}
 		}
 		return pageOf(append([]*tree.Element{

@@ -34,10 +34,12 @@ type cluster struct {
 	did             []string
 	down            error
 	role            string
+	details         *api.InspectServiceResponse
+	earlier         uint64 // the release that the service can be rolled back to; 0: none
 }
 
 func newFake(tasks int) *cluster {
-	c := &cluster{role: api.RoleDeploy}
+	c := &cluster{role: api.RoleDeploy, details: &api.InspectServiceResponse{}}
 	for i := range tasks {
 		c.tasks = append(c.tasks, &api.Task{
 			Id: fmt.Sprintf(

@@ -147,8 +147,8 @@ func (v *volumeView) problem(
 		n.Text = append(n.Text,
 			fmt.Sprintf("Volume %s can be recovered from a backup. %s", restored.Id, describeLoss(restored)))
 	}
-	if plan != nil && snap.may(api.RoleDeploy) {
-		n.Buttons = []button{{Label: "Recover…", Address: pathOf("volume", c.Id, "recover", c.Node)}}
+	if plan != nil {
+		n.Buttons = snap.offer(planButton("Recover…", "restore-volume", c.Id, "recover", c.Node))
 	}
 	return n.element("problem:" + copyID(c))
 }

@@ -22,12 +22,12 @@ import (
 const defaultDowntime = 20 * time.Second
 
 // moveButtons returns the link to the plan of a copy's move, if it can move.
-func moveButtons(snap *snapshot, c *api.VolumeStatus) []button {
+func moveButtons(snap *snapshot, c *api.VolumeStatus) []offered {
 	canMove := c.Condition == api.VolumeOK || c.Condition == api.VolumeSplit
-	if !snap.may(api.RoleDeploy) || !canMove || c.Row.Busy() || c.Row.GetPerNode() || c.Unpinned {
+	if !canMove || c.Row.Busy() || c.Row.GetPerNode() || c.Unpinned {
 		return nil
 	}
-	return []button{{Label: "Move…", Address: pathOf("volume", c.Id, "move", "", "from", c.Node)}}
+	return snap.offer(planButton("Move…", "move-volume", c.Id, "move", "", "from", c.Node))
 }
 
 // choice is an option of a list.
@@ -43,7 +43,7 @@ func (s *session) movePlan(id string, q url.Values) content {
 		})
 		plan := noPlan(pathOf("volume", id), err)
 		if m != nil {
-			plan = describeMove(snap, id, m).element(snap, api.RoleDeploy, pathOf("volume", id))
+			plan = describeMove(snap, id, m).element(snap, pathOf("volume", id))
 		}
 		nodes := []choice{{"", "Let the cluster choose"}}
 		for _, n := range snap.nodes.GetNodes() {

@@ -89,7 +89,7 @@ func operationElement(snap *snapshot, c *api.VolumeStatus, s *api.VolumeOperatio
 		steps = append(steps, element("step:"+op.Id+":"+name, "volume-step", step))
 	}
 	return element("operation:"+op.Id, "volume-operation", heading{
-		Title: title, Buttons: operationButtons(snap, c, s),
+		Title: title, Buttons: snap.offer(operationButtons(c, s)...),
 		Text: strings.TrimSuffix("Started at "+dayAndSecond(op.StartedAt)+" by "+op.By, " by "),
 	}, steps...)
 }
@@ -113,9 +113,9 @@ func operationOutcome(c *api.VolumeStatus, s *api.VolumeOperationStatus, title s
 	return n.element("operation:" + op.Id)
 }
 
-func operationButtons(snap *snapshot, c *api.VolumeStatus, s *api.VolumeOperationStatus) (all []button) {
+func operationButtons(c *api.VolumeStatus, s *api.VolumeOperationStatus) (all []button) {
 	op := s.Volumes[0].Operation
-	if !snap.may(api.RoleDeploy) || op.Committed() || op.Kind == api.OperationBackup {
+	if op.Committed() || op.Kind == api.OperationBackup {
 		return nil
 	}
 	if op.Kind == api.OperationMove && op.Step == api.VolumeCopy && op.Wait != nil {

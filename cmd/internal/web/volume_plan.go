@@ -24,6 +24,9 @@ const planEvery = 30 * time.Second
 // errPlanChanged is only shown as a message of its own.
 var errPlanChanged error = refusal("The plan is out of date or has already run. Review it again.")
 
+// errNotAllowed takes the place of a plan's buttons.
+var errNotAllowed error = refusal("You don't have permission to make this change. Ask an admin.")
+
 // refusal is an error that is written in whole sentences.
 type refusal string
 
@@ -66,23 +69,30 @@ type planEntry struct {
 	Facts []fact
 }
 
-// element returns the plan. Its buttons are only for a role, and it has one that leads back to an address.
-func (p storagePlan) element(snap *snapshot, role, back string) *tree.Element {
-	if !snap.may(role) && len(p.Buttons) > 0 {
-		p.Buttons, p.Text = nil, append(p.Text, "This needs the role `"+role+"`.")
+// element returns the plan, with a further button that leads back to an address.
+func (p storagePlan) element(snap *snapshot, back string) *tree.Element {
+	buttons := snap.offer(p.Buttons...)
+	if len(buttons) < len(p.Buttons) {
+		p.Text = append(p.Text, errNotAllowed.Error())
 	}
-	for _, b := range p.Buttons {
-		if b.Action != "" {
-			b.Fields["back"] = back
-		}
+	for _, b := range buttons {
+		b.Fields["back"] = back
 	}
-	p.Buttons = append(p.Buttons, button{Label: "Back", Address: back})
-	return element("plan", "storage-plan", p)
+	return element("plan", "storage-plan", struct {
+		storagePlan
+		Buttons []offered
+	}{p, append(buttons, linkButton("Back", back)...)})
+}
+
+// planButton returns a link to the page on which an action on a volume is reviewed.
+func planButton(label, action, volume string, query ...string) button {
+	fields := map[string]string{"volume": volume}
+	return button{Label: label, Address: pathOf("volume", volume, query...), Action: action, Fields: fields}
 }
 
 // noPlan stands in for a plan that was refused, or isn't there yet.
 func noPlan(back string, err error) *tree.Element {
-	n := notice{Tone: busy, Title: link{Text: "Planning…"}, Buttons: []button{{Label: "Back", Address: back}}}
+	n := notice{Tone: busy, Title: link{Text: "Planning…"}, Buttons: linkButton("Back", back)}
 	if err != nil {
 		n.Tone, n.Title.Text, n.Text = bad, "This isn't possible now", []string{asSentence(clients.Explain(err))}
 	}

@@ -32,7 +32,7 @@ func (s *session) restorePlan(id string, q url.Values) content {
 		if plan == nil {
 			return pageOf(head, noPlan(back, err)), nil
 		}
-		return pageOf(head, describeRestore(r, plan).element(snap, api.RoleDeploy, back)), nil
+		return pageOf(head, describeRestore(r, plan).element(snap, back)), nil
 	}
 }
 
@@ -67,7 +67,7 @@ func otherBackupButton(r *api.RestoreVolumeRequest, backup string) button {
 	if r.Recover {
 		query = append(query, "recover", r.From)
 	}
-	return button{Label: "Use backup " + backup + "…", Address: pathOf("volume", r.Volume, query...)}
+	return planButton("Use backup "+backup+"…", "restore-volume", r.Volume, query...)
 }
 
 // restorePlanOf returns a function that plans a request.

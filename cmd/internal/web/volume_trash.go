@@ -30,11 +30,11 @@ func volumeTrashTable(snap *snapshot, all []*api.VolumeStatus, sizes volumeSizes
 		if v.Problem != "" {
 			reason.State, reason.Note = badge{"orphaned", warn}, v.Problem
 		}
-		var buttons []button
+		var buttons []offered
 		isIncomplete := trash.GetSnapshot() != nil && trash.Snapshot.TakenAt == nil
-		if snap.may(api.RoleDeploy) && !trash.GetPurge() && !isIncomplete {
-			plan := pathOf("volume", v.Id, "undelete", generation, "node", v.Node)
-			buttons = []button{{Label: "Undelete…", Address: plan}}
+		if !trash.GetPurge() && !isIncomplete {
+			plan := planButton("Undelete…", "undelete-volume", v.Id, "undelete", generation, "node", v.Node)
+			buttons = snap.offer(plan)
 		}
 		return row{fmt.Sprint(copyID(v), ":", v.Row.GetNumber()), []cell{
 			{Text: v.Id, Address: pathOf("volume", v.Id), Note: "generation " + generation},
@@ -49,8 +49,8 @@ func (s *session) undeletePlan(id string, q url.Values) content {
 	fields := url.Values{"volume": {id}, "node": {q.Get("node")}, "generation": {q.Get("undelete")}}
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		head, back := planHeading("Undelete "+id), pathOf("volume", id)
-		if !snap.may(api.RoleDeploy) { // the cluster would refuse even the dry run
-			return pageOf(head, noPlan(back, errors.New("this needs the role `deploy`"))), nil
+		if !snap.may("undelete-volume", api.StackOfSubject(id)) { // the cluster would refuse even the dry run
+			return pageOf(head, noPlan(back, errNotAllowed)), nil
 		}
 		r, err := planned.get(ctx, time.Hour, firstPatience, func(ctx context.Context) (*api.VolumeResponse, error) {
 			return requestUndelete(ctx, s.client, fields, true)
@@ -58,7 +58,7 @@ func (s *session) undeletePlan(id string, q url.Values) content {
 		if r == nil {
 			return pageOf(head, noPlan(back, err)), nil
 		}
-		return pageOf(head, describeUndelete(fields, r, s.volumeSizes(snap)).element(snap, api.RoleDeploy, back)), nil
+		return pageOf(head, describeUndelete(fields, r, s.volumeSizes(snap)).element(snap, back)), nil
 	}
 }
 

@@ -56,5 +56,6 @@ func TestUsageOfSnapshots(t *testing.T) {
 
 	page, err := s.node(evil, nil)(t.Context(), snap)
 	require.NoError(t, err)
-	require.Contains(t, page.Render(), "used <b>50%")
+	require.Contains(t, page.Render(), "50% at most")
+	require.NotContains(t, page.Render(), "<b>", "only the card of the current load has values")
 }

@@ -16,6 +16,7 @@ import (
 // Spec says what a chart shows.
 type Spec struct {
 	Title    string
+	Figure   Figure // zero: the page has the current value elsewhere
 	Unit     Unit
 	From, To time.Time // samples and marks outside are left out
 	Series   []Series
@@ -23,6 +24,9 @@ type Spec struct {
 	Marks    []Mark
 	IsNarrow bool // it has room for three times instead of four
 }
+
+// Figure is the current value of a measure, with the time that it covers, such as "last minute".
+type Figure struct{ Value, Window string }
 
 // Series is the samples of one line, oldest first. A sample whose value is NaN interrupts the line.
 type Series struct {
@@ -41,6 +45,7 @@ type Mark struct {
 // Chart is a Spec that is laid out.
 type Chart struct {
 	Title  string
+	Figure Figure
 	Lines  []Line // only of the series that have samples
 	Values []Tick // of the vertical axis
 	Counts []Tick // of the right axis, if there is one
@@ -52,7 +57,7 @@ type Chart struct {
 type Line struct {
 	Name, Class string
 	Path        string // SVG path data in a box of 100 by 100
-	Last, Peak  string // values with their unit
+	Peak        string // with its unit
 }
 
 // Tick is a position on an axis. Its label is empty if there is no room for it.
@@ -63,25 +68,23 @@ type Tick struct {
 
 // Draw lays out a chart. The vertical axis starts at 0.
 func Draw(s Spec) Chart {
-	c, peak := Chart{Title: s.Title}, 0.0
+	c, peak := Chart{Title: s.Title, Figure: s.Figure}, 0.0
 	if !s.To.After(s.From) {
 		return c
 	}
 	for _, series := range s.Series {
-		_, high, _ := s.extent(series)
+		high, _ := s.extent(series)
 		peak = max(peak, high)
 	}
 	top := s.Unit.top(peak)
 	for _, series := range s.Series {
-		if last, high, has := s.extent(series); has {
-			c.Lines = append(c.Lines,
-				Line{series.Name, series.Class, s.path(series, top), s.Unit.Format(last), s.Unit.Format(high)})
+		if high, has := s.extent(series); has {
+			c.Lines = append(c.Lines, Line{series.Name, series.Class, s.path(series, top), s.Unit.Format(high)})
 		}
 	}
-	if last, high, has := s.extent(s.Count); has {
+	if high, has := s.extent(s.Count); has {
 		top := Number.top(max(high, 2)) // so that its half is whole
-		c.Lines = append(c.Lines,
-			Line{s.Count.Name, s.Count.Class, s.path(s.Count, top), Number.Format(last), Number.Format(high)})
+		c.Lines = append(c.Lines, Line{s.Count.Name, s.Count.Class, s.path(s.Count, top), Number.Format(high)})
 		c.Counts = Number.ticks(top)
 	}
 	c.Values, c.Times, c.Marks = s.Unit.ticks(top), s.times(), s.marks()
@@ -106,14 +109,14 @@ func (s Spec) x(t time.Time) float64 { return 100 * float64(t.Sub(s.From)) / flo
 
 func percent(p float64) string { return fmt.Sprintf("%.1f%%", p) }
 
-// extent returns the last and the highest value that the chart shows of a series.
-func (s Spec) extent(series Series) (last, peak float64, has bool) {
+// extent returns the highest value that the chart shows of a series.
+func (s Spec) extent(series Series) (peak float64, has bool) {
 	for _, p := range series.Samples {
 		if s.isDrawn(p) {
-			last, peak, has = p.Value, max(peak, p.Value), true
+			peak, has = max(peak, p.Value), true
 		}
 	}
-	return last, peak, has
+	return peak, has
 }
 
 func (s Spec) path(series Series, top float64) string {

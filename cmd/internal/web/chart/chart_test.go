@@ -31,7 +31,7 @@ func TestDraw(t *testing.T) {
 		Marks: []Mark{{At: minute(-5), Label: "1"}, {At: minute(6), Label: "2"}, {At: minute(7), Label: "3"}},
 	})
 	require.Equal(t, []Line{
-		{Name: "new", Path: "M0.0 100.0h0L25.0 25.0M100.0 50.0h0", Last: "20/s", Peak: "30/s"},
+		{Name: "new", Path: "M0.0 100.0h0L25.0 25.0M100.0 50.0h0", Peak: "30/s"},
 	}, c.Lines)
 	require.Equal(t, []string{"0/s", "20/s", "40/s"}, labels(c.Values))
 	require.Equal(t, []string{"12:15", "12:30", "12:45"}, labels(c.Times))

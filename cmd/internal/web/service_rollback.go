@@ -1,0 +1,64 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+
+	"connectrpc.com/connect"
+
+	"orch/cmd/internal/clients"
+	"orch/cmd/internal/web/tree"
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// serviceRollback caches the dry run of a service's rollback.
+type serviceRollback struct{ recent[api.ApplyResponse] }
+
+// button returns the button that rolls a service back, or none if the cluster would refuse that. If the cluster can't
+// tell, it returns a notice instead.
+func (p *serviceRollback) button(
+	ctx context.Context, c clients.Cluster, snap *snapshot, id string,
+) ([]offered, *tree.Element) {
+	if stack, _ := spec.SplitServiceID(id); !snap.may("rollback-service", stack) {
+		return nil, nil
+	}
+	life := releasesEvery
+	if p.err != nil {
+		life = pollRetry
+	}
+	p.refresh(ctx, snap.revision(id), life, func(ctx context.Context) (*connect.Response[api.ApplyResponse], error) {
+		return c.RollbackService(ctx, connect.NewRequest(&api.RollbackServiceRequest{Service: id, Confirm: true}))
+	})
+	if code := connect.CodeOf(p.err); code == connect.CodeFailedPrecondition || code == connect.CodePermissionDenied {
+		return nil, nil
+	} else if p.err != nil {
+		return nil, failedPart("rollback", p.err)
+	}
+	to := p.response.Repeats
+	return snap.offer(button{
+		Label: "Roll back", Style: danger, Action: "rollback-service",
+		Fields: map[string]string{"service": id, "release": fmt.Sprint(to)},
+		Ask: &question{
+			Title: fmt.Sprintf("Roll %s back to its version in release %d?", id, to), Confirm: "Roll back the service",
+			Text: describePreview(p.response),
+		},
+	}), nil
+}
+
+// rollBackService goes back only to the release that the page showed. Otherwise, two operators who both press the
+// button would go back by two versions.
+func rollBackService(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
+	id := f.Get("service")
+	dryRun := &api.RollbackServiceRequest{Service: id, Confirm: true}
+	preview, err := answer(c.RollbackService(ctx, connect.NewRequest(dryRun)))
+	if err != nil {
+		return "", err
+	}
+	if fmt.Sprint(preview.Repeats) != f.Get("release") {
+		return "", errPlanChanged
+	}
+	r, err := answer(c.RollbackService(ctx, connect.NewRequest(&api.RollbackServiceRequest{Service: id})))
+	return fmt.Sprintf("Rolling %s back to its version in release %d.", id, preview.Repeats), orWarnings(r, err)
+}

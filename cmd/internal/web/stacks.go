@@ -1,0 +1,46 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+
+	"orch/cmd/internal/web/tree"
+	"orch/engine/api"
+)
+
+// stacks is the view of all stacks.
+func (s *session) stacks(q url.Values) content {
+	return func(_ context.Context, snap *snapshot) (*tree.Element, error) {
+		t := table{Columns: []string{"Stack", "State", "Release", "Tasks", "URLs"}, Empty: noStacks}
+		all := urgentFirst(snap.stacks, rowsPerPage, func(st *api.StackStatus) tone { return snap.stackBadge(st).Tone })
+		list := pagedTable(t, "page", all, q, func(st *api.StackStatus) row {
+			c := snap.stackCard(st)
+			return row{st.Stack, []cell{
+				{Text: st.Stack, Address: c.Name.Address}, {State: c.State, Note: c.Why}, {Text: fmt.Sprint(c.Release)},
+				{Text: readyTasks(st)}, {Links: c.URLs},
+			}}
+		})
+		return pageOf(heading{Title: "Stacks"}.element(), list), nil
+	}
+}
+
+var noStacks = empty{
+	Title: "Deploy your first stack", Code: "orch run PLAYBOOK",
+	Text: "A stack is a set of services that a playbook describes. `orch new` writes a playbook to start with, and " +
+		"`orch run` deploys it. The stack appears here as it starts.",
+}
+
+// readyTasks says how many tasks of a stack's services are ready.
+func readyTasks(st *api.StackStatus) string {
+	var ready, want int32
+	for _, svc := range st.Services {
+		if svc.Mode != api.ModeJob {
+			ready, want = ready+svc.Ready, want+svc.Want
+		}
+	}
+	if want == 0 && isStackAsleep(st) {
+		return "none while it sleeps"
+	}
+	return fmt.Sprintf("%d of %d ready", ready, want)
+}
