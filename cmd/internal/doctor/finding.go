@@ -7,6 +7,8 @@ type Finding struct {
 	// About names the subject for people, as in "service shop/web". Advice has its commands in backticks.
 	About, Problem, Advice string
 	Subject                Subject
+	// Summary, if set, introduces the Problem of a failed release: what serves, and what became of the release.
+	Summary string
 	// Remedy is what one call of the API can do about the problem, if anything.
 	Remedy Remedy
 	// See is set if Advice only names a command that shows more about something, so that a link to that can replace it.

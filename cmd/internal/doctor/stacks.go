@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/shellwords"
 	"orch/engine/api"
 	"orch/engine/control/status"
 )
@@ -45,7 +46,14 @@ func (p *clusterStatus) examineStack(s *api.StackStatus, add func(Finding)) {
 	hasFailed := isStuck || s.Failed && ended && !status.HasRecovered(s, p.failedReleases[s.Stack])
 	if hasFailed {
 		stack := subject(KindStack, s.Stack)
-		f := stack.finding(cmp.Or(s.Reason, "its newest release failed"), "`orch ps "+s.Stack+"`").withLink(stack)
+		f := stack.finding(cmp.Or(s.Reason, "its newest release failed"), "`orch status "+s.Stack+"`").withLink(stack)
+		if a := status.AftermathOf(s); a != nil {
+			f.Summary, f.Problem = a.Summary(), cmp.Or(a.Reason, f.Problem)
+			f.Advice = "fix the cause and deploy again"
+			if a.Log != "" {
+				f.Advice = "read `orch logs " + shellwords.Quote(a.Log) + "`, " + f.Advice
+			}
+		}
 		if p.hasSucceeded[s.Stack] {
 			f.Remedy = RemedyRollBackStack
 		}

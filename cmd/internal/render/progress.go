@@ -13,6 +13,7 @@ import (
 
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/control/status"
 )
 
 // Progress prints the progress of a stack: on a terminal as a block of lines that is updated in place, elsewhere as a
@@ -127,7 +128,7 @@ func (p *Progress) paint(s *api.StackStatus) {
 	var table strings.Builder
 	columns := term.NewColumns(&table)
 	for _, svc := range s.Services {
-		columns.Row("  "+mark(svc)+" "+svc.Name, svc.State, ready(svc), why(svc))
+		columns.Row("  "+mark(svc)+" "+svc.Name, stateText(svc), ready(svc), why(s, svc))
 	}
 	_ = columns.Flush() // a strings.Builder returns no errors
 	rows := make([]term.Row, 0, len(s.Services))
@@ -141,6 +142,17 @@ func (p *Progress) paint(s *api.StackStatus) {
 	}
 	p.Block(head + term.Fold(rows, room))
 }
+
+// stateText returns the state of a service in words. A job's run counts as running before its task has started.
+func stateText(s *api.ServiceStatus) string {
+	if s.Mode == api.ModeJob && s.State == api.ServiceRunning && s.Running == 1 && s.Reason != "" {
+		return api.ServiceWaiting
+	}
+	return inWords(s.State)
+}
+
+// inWords returns a state or an outcome as people write it: "rolled back".
+func inWords(value string) string { return strings.ReplaceAll(value, "_", " ") }
 
 // ready returns how many slots of a service are ready or, during an update, have the new version.
 func ready(s *api.ServiceStatus) string {
@@ -162,14 +174,17 @@ func mark(s *api.ServiceStatus) string {
 }
 
 // why returns what a service waits for, or a warning about it.
-func why(s *api.ServiceStatus) string {
+func why(stack *api.StackStatus, s *api.ServiceStatus) string {
 	if until := s.MonitoredUntil; until != nil {
 		return "monitored until " + until.AsTime().Local().Format(time.TimeOnly)
 	}
 	if s.Converged && s.State != api.ServiceScheduled {
 		return s.Warning
 	}
-	return s.Reason
+	if s.State == api.OutcomeRolledBack && status.IsHealthy(s) {
+		return "" // the command's error has the reason
+	}
+	return status.OwnReason(stack, s)
 }
 
 // end prints that the release has converged, and the addresses of published ports. Failures are printed by the caller,
@@ -187,6 +202,9 @@ func (p *Progress) end(s *api.StackStatus, converged bool) {
 		where = " on " + p.Place
 	}
 	fmt.Fprintf(p.out, "Converged after %s%s.\n", time.Since(p.started).Round(10*time.Millisecond), where)
+	if s.Reason != "" {
+		fmt.Fprintln(p.out, "  "+term.Line(s.Reason))
+	}
 	for _, svc := range s.Services {
 		if svc.Mode != api.ModeJob && svc.Reason != "" { // its tasks have exited
 			fmt.Fprintf(p.out, "  %s: %s; to run it again: orch service restart %s/%[1]s\n",

@@ -40,7 +40,9 @@ type serviceLines struct {
 // next returns the lines to print for a status.
 func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string) {
 	if line := rollbackText(s); line != "" && p.rollback != line {
-		p.rollback = line
+		if p.rollback = line; p.crashed { // the failure was printed
+			line = fmt.Sprintf("Rolling back release %d.", s.Release)
+		}
 		lines = append(lines, line)
 	}
 	if p.services == nil {
@@ -60,7 +62,7 @@ func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string)
 			l.line = fmt.Sprintf("%s: restarting: %s (repeats are not shown)", svc.Name, term.Line(svc.LastFailure))
 			lines = append(lines, l.line)
 		}
-		if line := l.next(svc, final, p.crashed, now); line != "" {
+		if line := l.next(svc, why(s, svc), final, p.crashed, now); line != "" {
 			lines = append(lines, line)
 		}
 	}
@@ -69,13 +71,10 @@ func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string)
 
 // next returns the line to print about a service, or "". final is set if no change may be held back. once is set if
 // lines must not repeat: those of a service that waits for one in a crash loop would.
-func (l *serviceLines) next(svc *api.ServiceStatus, final, once bool, now time.Time) string {
-	state, reason := fmt.Sprintf("%s: %s %s", svc.Name, svc.State, ready(svc)), term.Line(why(svc))
-	line := state
-	if reason != "" {
-		line += ": " + reason
-	}
-	if gist := state + ": " + withoutDigits(reason); gist != l.gist {
+func (l *serviceLines) next(svc *api.ServiceStatus, why string, final, once bool, now time.Time) string {
+	state := fmt.Sprintf("%s: %s %s", svc.Name, stateText(svc), ready(svc))
+	line := withReason(state, why)
+	if gist := state + ": " + withoutDigits(why); gist != l.gist {
 		l.gist, l.since = gist, now
 	}
 	isAttempt := svc.Ready == 0 &&
@@ -87,7 +86,7 @@ func (l *serviceLines) next(svc *api.ServiceStatus, final, once bool, now time.T
 	case once && l.seen[l.gist], state == l.state && now.Sub(l.at) < reasonInterval:
 		return ""
 	case l.crashed && (isAttempt || l.seen[state]):
-		if now.Sub(l.since) < lastingReason || svc.LastFailure != "" && strings.Contains(why(svc), svc.LastFailure) {
+		if now.Sub(l.since) < lastingReason || svc.LastFailure != "" && strings.Contains(why, svc.LastFailure) {
 			return ""
 		}
 	}

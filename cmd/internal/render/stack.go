@@ -6,7 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"orch/cmd/internal/shellwords"
+	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/control/status"
 )
 
 // StackState returns the state of a stack and the reason for it.
@@ -35,10 +38,24 @@ func StackState(s *api.StackStatus) (state, why string) {
 	case s.Failed:
 		return "failed", cmp.Or(s.Reason, why)
 	case s.Converged:
-		return "running", ""
+		return "running", s.Reason
 	}
 	return "converging", why
 }
+
+// AftermathLines returns the lines that follow the reason of a failed release: which log to read, and what serves.
+func AftermathLines(a *status.Aftermath) (lines []string) {
+	if a.Log != "" {
+		lines = append(lines, "To read its log: orch logs "+shellwords.Quote(a.Log))
+	}
+	if a.Serving != "" {
+		lines = append(lines, sentence(a.Serving))
+	}
+	return lines
+}
+
+// sentence returns a clause that starts with one of orch's own words as a sentence.
+func sentence(clause string) string { return strings.ToUpper(clause[:1]) + term.Line(clause[1:]) + "." }
 
 // ReleaseState returns the outcome of a release or, before it has one, its phase.
 func ReleaseState(r *api.Release) string {

@@ -14,7 +14,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
-	"orch/engine/state/phrase"
+	"orch/engine/control/status"
 )
 
 // WatchStack prints the progress of a stack until a release of it (0: the newest) has converged. It returns an error
@@ -123,36 +123,45 @@ func interrupted(stack string, release uint64, ephemeral bool) error {
 
 // failureText returns why a release failed or doesn't converge. head starts the list of its services' reasons.
 func failureText(s *api.StackStatus, head string) string {
-	lines := []string{head}
-	why := term.Line(s.Reason)
-	switch s.Outcome {
-	case api.OutcomeRolledBack:
-		text := fmt.Sprintf("orch: release %d of stack %s was rolled back: %s", s.Release, s.Stack, why)
-		for _, svc := range s.Services {
-			if svc.Ready < svc.Want && (svc.Mode != api.ModeJob || !svc.Converged) { // a job may be idle
-				text += fmt.Sprintf("\n  %s: %d of %d ready", svc.Name, svc.Ready, svc.Want)
-			}
-		}
-		return text
-	case api.OutcomeSuperseded, api.OutcomeStopped, api.OutcomeRemoved:
+	lines, a := []string{head}, status.AftermathOf(s)
+	switch why := term.Line(s.Reason); {
+	case a != nil && s.Outcome == api.OutcomeRolledBack:
+		lines[0] = fmt.Sprintf("orch: release %d of stack %s was rolled back: %s",
+			s.Release, s.Stack, term.Line(a.Reason))
+	case a != nil:
+		lines = append(lines, "  "+a.Failure+": "+term.Line(a.Reason))
+	case s.Outcome == api.OutcomeSuperseded, s.Outcome == api.OutcomeStopped, s.Outcome == api.OutcomeRemoved:
 		if s.Release == 0 { // see Pins
 			return head + " " + why
 		}
 		return fmt.Sprintf("orch: release %d of stack %s did not complete: %s", s.Release, s.Stack, why)
-	case api.OutcomePaused, api.OutcomeFailed:
-		lines = append(lines, fmt.Sprintf("  release %d %s: %s", s.Release, phrase.Outcome(s.Outcome), why))
-	default: // the reasons of its services follow
+	case why != "":
+		lines = append(lines, fmt.Sprintf("  release %d: %s", s.Release, why))
 	}
 	for _, svc := range s.Services {
-		if !svc.Converged {
-			why := term.Line(svc.Reason)
-			state := svc.State
+		switch {
+		case svc.Converged:
+		case s.Outcome != api.OutcomeRolledBack:
+			state := stateText(svc)
 			if svc.Since != nil {
 				state += " for " + cli.Ago(svc.Since)
 			}
-			lines = append(lines,
-				fmt.Sprintf("  %s: %s, %d of %d ready: %s", svc.Name, state, svc.Ready, svc.Want, why))
+			line := fmt.Sprintf("  %s: %s, %d of %d ready", svc.Name, state, svc.Ready, svc.Want)
+			lines = append(lines, withReason(line, status.OwnReason(s, svc)))
+		case svc.Ready < svc.Want:
+			lines = append(lines, fmt.Sprintf("  %s: %d of %d ready", svc.Name, svc.Ready, svc.Want))
 		}
 	}
+	if a != nil {
+		lines = append(lines, AftermathLines(a)...)
+	}
 	return strings.Join(lines, "\n")
+}
+
+// withReason appends a reason, if there is one.
+func withReason(text, reason string) string {
+	if reason == "" {
+		return text
+	}
+	return text + ": " + term.Line(reason)
 }

@@ -42,6 +42,9 @@ how clients reach hostnames.`,
 			}
 			printInherited(cmd.OutOrStdout(), report.Inherited)
 			for _, f := range report.Findings {
+				if f.Summary != "" {
+					f.Problem = f.Summary + ": " + f.Problem
+				}
 				fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n    %s\n", f.About, term.Line(f.Problem), term.Line(f.Advice))
 			}
 			if len(report.Findings) > 0 {

@@ -12,6 +12,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/engine/control/status"
 )
 
 // How lists show autoscale. They look as they would without it, unless one of their services has it.
@@ -35,6 +36,9 @@ func autoscaleCell(s *api.ServiceStatus) string {
 // stackWhy returns the state of a stack with its reason or, if it has none, with the services that are asleep.
 func stackWhy(stack *api.StackStatus) (state, why string) {
 	state, why = render.StackState(stack)
+	if a := status.AftermathOf(stack); a != nil && a.Serving != "" {
+		why = a.Summary() + ": " + why
+	}
 	var names []string
 	for _, s := range stack.Services {
 		if render.IsAsleep(s) {

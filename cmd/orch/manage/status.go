@@ -15,6 +15,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/control/status"
 )
 
 func statusCommand() *cobra.Command {
@@ -110,14 +111,14 @@ func printStacks(cmd *cobra.Command, stacks []*api.StackStatus) error {
 	}
 	t := &cli.Table{Header: []string{"STACK", "RELEASE", "STATE", "SERVICES", "WHY"}}
 	for _, s := range stacks {
-		converged := 0
+		healthy := 0
 		for _, svc := range s.Services {
-			if svc.Converged {
-				converged++
+			if status.IsHealthy(svc) {
+				healthy++
 			}
 		}
 		state, why := stackWhy(s)
-		t.Add(s.Stack, strconv.FormatUint(s.Release, 10), state, fmt.Sprintf("%d/%d", converged, len(s.Services)), why)
+		t.Add(s.Stack, strconv.FormatUint(s.Release, 10), state, fmt.Sprintf("%d/%d", healthy, len(s.Services)), why)
 	}
 	return t.Print(cmd, "table")
 }
@@ -125,7 +126,9 @@ func printStacks(cmd *cobra.Command, stacks []*api.StackStatus) error {
 // printStackStatus prints the state of a stack, and a line for each of its services.
 func printStackStatus(cmd *cobra.Command, s *api.StackStatus) error {
 	state, _ := render.StackState(s)
-	if s.Reason != "" {
+	if a := status.AftermathOf(s); a != nil {
+		state = strings.Join(slices.Insert(render.AftermathLines(a), 0, state+": "+term.Line(a.Reason)), "\n")
+	} else if s.Reason != "" {
 		state += ": " + term.Line(s.Reason)
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Stack %s, release %d: %s\n\n", s.Stack, s.Release, state)
@@ -139,7 +142,7 @@ func printStackStatus(cmd *cobra.Command, s *api.StackStatus) error {
 		if autoscale {
 			row = append(row, autoscaleCell(svc))
 		}
-		t.Add(append(row, cmp.Or(svc.Reason, svc.Warning))...)
+		t.Add(append(row, cmp.Or(status.OwnReason(s, svc), svc.Warning))...)
 	}
 	return t.Print(cmd, "table")
 }

@@ -12,6 +12,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // deployed returns the newest release of a stack with one of the causes, or nil. Later releases are
@@ -37,7 +38,10 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 	var all []string
 	note := func(what string, r *api.Release) {
 		ago := now.Sub(r.CreatedAt.AsTime()).Round(time.Second)
-		all = append(all, fmt.Sprintf("%s (release %d by %s, %s ago)", what, r.Number, r.By, ago))
+		line := fmt.Sprintf("%s (release %d by %s, %s ago)", what, r.Number, r.By, span.Format(ago))
+		if !slices.Contains(all, line) { // one rollback may have removed several services
+			all = append(all, line)
+		}
 	}
 	if r := rolledBack(v, last); r != nil && declares(next) == declares(last) {
 		note(phrase.Cause(r), r)

@@ -245,7 +245,17 @@ func (s *step) failedOp(op *api.Op, failed map[string]string) {
 		op.Failed = append(op.Failed, id)
 	}
 	slices.Sort(op.Failed)
-	op.Reason = describe(failed)
+	op.Reason, op.FailedTask = describe(failed), s.failedTask(op.Failed[0])
+}
+
+// failedTask returns the id of the rollout's last task in a slot that has ended, or else of the one that still runs.
+// Tasks that never started don't count, as they have no log.
+func (s *step) failedTask(slot string) string {
+	started := slices.DeleteFunc(slices.Clone(s.view.TasksIn(slot)), func(t *api.Task) bool {
+		return t.Version != s.target() || t.RolloutId != s.mark() || t.Status.GetStartedAt() == nil
+	})
+	newest := state.Latest(started)
+	return cmp.Or(state.Latest(slices.DeleteFunc(started, state.Live)), newest).GetId()
 }
 
 func describe(failed map[string]string) string {

@@ -19,6 +19,7 @@ func Release(v state.View, stack string, number uint64, now time.Time) *api.Stac
 	r, newest := v.Release(stack, number), v.Release(stack, s.Release)
 	end := func(outcome, reason string) *api.StackStatus {
 		s.Release, s.Outcome, s.Reason = number, outcome, reason
+		s.StableRelease, s.Ahead, s.FailedLog = 0, nil, "" // they are about the newest release
 		s.Converged, s.Failed = outcome == api.OutcomeSucceeded, outcome != "" && outcome != api.OutcomeSucceeded
 		return s
 	}

@@ -37,6 +37,9 @@ func Stack(v state.View, name string, now time.Time) *api.StackStatus {
 	if st.Stopped || st.Removed {
 		return out
 	}
+	if hasAftermath(out) {
+		addAftermath(v, r, out)
+	}
 	switch out.Outcome {
 	case "":
 		out.Converged = false

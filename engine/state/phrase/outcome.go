@@ -22,3 +22,16 @@ func Outcome(outcome string) string {
 		return "was " + outcome
 	}
 }
+
+// FailedService returns the name of the service that the reason of a release blames, or "".
+func FailedService(reason *api.Phrase) string {
+	if reason.GetCode() == StepFailed("", nil).Code && len(reason.Args) == 1 {
+		return reason.Args[0]
+	}
+	for _, part := range reason.GetParts() {
+		if name := FailedService(part); name != "" {
+			return name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,148 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// Aftermath is what an operator needs to know after a failed release.
+type Aftermath struct {
+	// Serving says what runs now: "release 2 is serving and healthy". It is empty if no release has succeeded, or if
+	// the engine is too old to tell.
+	Serving string
+	Healthy bool   // all services are
+	Failure string // "release 3 was rolled back"
+	Reason  string // it may quote a task, so callers must escape it
+	Log     string // id of the task, or else the service, whose log to read; empty: unknown
+}
+
+// AftermathOf returns the aftermath of a stack's release, or nil unless that was rolled back, has failed or is paused.
+// It needs only the status, so that all clients say the same.
+func AftermathOf(s *api.StackStatus) *Aftermath {
+	if !hasAftermath(s) {
+		return nil
+	}
+	a := &Aftermath{
+		Failure: fmt.Sprintf("release %d %s", s.Release, phrase.Outcome(s.Outcome)), Reason: s.Reason, Log: s.FailedLog,
+	}
+	if strings.Contains(a.Log, "#") { // the reason needn't name the task's log as well
+		a.Reason = strings.Replace(a.Reason, phrase.Text(phrase.MoreInLogs(a.Log, nil)), "", 1)
+	}
+	var unhealthy []string
+	serves := false
+	for _, svc := range s.Services {
+		if !IsHealthy(svc) {
+			unhealthy = append(unhealthy, svc.Name)
+		} else if svc.Mode != api.ModeJob && !slices.Contains(s.Ahead, svc.Name) {
+			serves = true
+		}
+	}
+	a.Healthy = len(unhealthy) == 0
+	if s.StableRelease == 0 {
+		return a
+	}
+	a.Serving = fmt.Sprintf("release %d is the last that succeeded", s.StableRelease)
+	if a.Healthy && serves {
+		a.Serving = fmt.Sprintf("release %d is serving and healthy", s.StableRelease)
+	}
+	var but []string
+	if len(s.Ahead) > 0 {
+		but = append(but, namesAre(s.Ahead)+" on a newer version")
+	}
+	if !a.Healthy {
+		but = append(but, namesAre(unhealthy)+" not healthy")
+	}
+	if len(but) > 0 {
+		a.Serving += ", but " + strings.Join(but, " and ")
+	}
+	return a
+}
+
+// Summary returns what serves and what failed, without the reason.
+func (a *Aftermath) Summary() string { return strings.TrimPrefix(a.Serving+"; "+a.Failure, "; ") }
+
+// IsHealthy reports whether a service has converged, or is ready again after a rollback.
+func IsHealthy(s *api.ServiceStatus) bool {
+	return s.Converged || s.State == api.OutcomeRolledBack && s.Ready >= s.Want
+}
+
+// OwnReason returns the reason of a service, or "" if the reason of the stack's release covers it.
+func OwnReason(stack *api.StackStatus, s *api.ServiceStatus) string {
+	if stack.Phase == api.PhaseRollback && s.State == api.OutcomeRolledBack && IsHealthy(s) ||
+		stack.Reason == s.Reason || stack.Reason == phrase.Text(phrase.StepFailed(s.Name, phrase.Quote(s.Reason))) {
+		return ""
+	}
+	return s.Reason
+}
+
+// namesAre returns the start of a sentence about one or more services.
+func namesAre(names []string) string {
+	switch len(names) {
+	case 1:
+		return names[0] + " is"
+	case 2:
+		return names[0] + " and " + names[1] + " are"
+	}
+	return fmt.Sprintf("%s and %d other services are", names[0], len(names)-1)
+}
+
+func hasAftermath(s *api.StackStatus) bool {
+	return !s.Stopped && !s.Removed &&
+		(s.Outcome == api.OutcomeRolledBack || s.Outcome == api.OutcomeFailed || s.Outcome == api.OutcomePaused)
+}
+
+// addAftermath adds what AftermathOf needs to the status of a stack whose release r has failed.
+func addAftermath(v state.View, r *api.Release, out *api.StackStatus) {
+	out.FailedLog = failedLog(v, r)
+	stable := v.Release(r.Stack, v.Stack(r.Stack).StableRelease)
+	if stable == nil || stable.Number == r.Number { // a rollback with data is stable from its start
+		return
+	}
+	out.StableRelease = stable.Number
+	for _, svc := range v.ServicesOf(r.Stack) {
+		if svc.Removed || svc.Spec.Mode == api.ModeJob || svc.Release <= stable.Number {
+			continue
+		}
+		// The number alone doesn't tell: a release also gives it to the services that it doesn't change.
+		if was := spec.Find(stable.Spec.GetServices(), svc.Name); was == nil || spec.Version(was.Task) != svc.Version {
+			out.Ahead = append(out.Ahead, svc.Name)
+		}
+	}
+}
+
+// failedLog returns the id of the task that made a release fail, or else of its service. It returns "" if the
+// service is gone, or if the new tasks never ran.
+func failedLog(v state.View, r *api.Release) string {
+	svc := v.Service(spec.ServiceID(r.Stack, phrase.FailedService(phrase.ReasonOf(r))))
+	if svc == nil {
+		return ""
+	}
+	if ro := v.Rollout(svc.RolloutId); ro.GetRelease() == r.Number {
+		for _, op := range slices.Backward(ro.Journal) {
+			if len(op.Failed) > 0 {
+				return op.FailedTask
+			}
+			if job := v.Service(spec.ServiceID(r.Stack, op.Text)); op.Kind == api.OpRun && !op.Ok && job != nil {
+				svc = job
+				break
+			}
+		}
+	}
+	log, newest := svc.Id, r.CreatedAt.AsTime()
+	for _, t := range v.TasksOf(svc.Id) {
+		if t.Status.GetState() != api.TaskState_TASK_STATE_FAILED || t.CreatedAt.AsTime().Before(newest) {
+			continue
+		}
+		log, newest = t.Id, t.CreatedAt.AsTime()
+		if t.Status.StartedAt == nil {
+			log = ""
+		}
+	}
+	return log
+}
