@@ -147,20 +147,13 @@ func (s *snapshot) problems(findings []doctor.Finding) (all []notice) {
 		}
 		if _, ok := places[f.About]; !ok {
 			places[f.About] = len(all)
-			all = append(all, notice{Tone: warn, Title: link{s.findingTitle(f), subjectAddress(f.Subject)}})
+			title := strings.TrimSuffix(capitalized(f.About)+": "+f.Summary, ": ")
+			all = append(all, notice{Tone: warn, Title: link{title, subjectAddress(f.Subject)}})
 		}
 		s.addFinding(&all[places[f.About]], f)
 	}
 	slices.SortStableFunc(all, func(a, b notice) int { return urgency(a.Tone) - urgency(b.Tone) })
 	return all
-}
-
-// findingTitle names what a finding is about and, for a stack, what became of its release.
-func (s *snapshot) findingTitle(f doctor.Finding) string {
-	if st := s.stack(f.Subject.ID); st != nil && f.Subject.Kind == doctor.KindStack && releaseFailure(st) != "" {
-		return capitalized(f.About) + ": " + releaseFailure(st)
-	}
-	return capitalized(f.About)
 }
 
 // withReleasesAtServices turns the finding about a failed release into a part of the one about the service that made it
@@ -191,6 +184,9 @@ func (s *snapshot) addFinding(n *notice, f doctor.Finding) {
 	n.Text = append(n.Text, capitalized(f.Problem))
 	if s.isOutage(f) {
 		n.Tone = bad
+	}
+	if f.Summary != "" {
+		n.Buttons = append(n.Buttons, failedLogButton(s.stack(f.Subject.ID))...)
 	}
 	b := linkButton("Details", subjectAddress(f.See))[0]
 	if remedy := s.offer(remedyButton(f)); len(remedy) > 0 && remedy[0].Action != "" {

@@ -8,6 +8,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/control/status"
 	"orch/engine/spec"
 )
 
@@ -49,8 +50,12 @@ func (s *snapshot) stackCards() *tree.Element {
 }
 
 func (s *snapshot) stackCard(st *api.StackStatus) stackCard {
-	c := stackCard{Name: link{st.Stack, pathOf("stack", st.Stack)}, State: s.stackBadge(st), Release: st.Release}
+	c := stackCard{Name: link{st.Stack, pathOf("stack", st.Stack)}, State: s.stackBadge(st)}
+	c.Release = servingRelease(st)
 	_, c.Why = render.StackState(st)
+	if a := status.AftermathOf(st); a != nil {
+		c.Why = asSentence(a.Failure) // a notice has the reason
+	}
 	for _, svc := range st.Services {
 		isExplained := rolloutAwaitsSignal(svc.Rollout) || rolloutIsOpen(svc.Rollout) && svc.Ready >= svc.Want
 		if isExplained && c.Why == svc.Name+": "+svc.Reason {
@@ -76,7 +81,7 @@ func (s *snapshot) stackCard(st *api.StackStatus) stackCard {
 		count := fmt.Sprintf("%d/%d", svc.Ready, svc.Want)
 		if svc.Mode == api.ModeJob || svc.Want == 0 || state == unplaced {
 			count = state.Text
-		} else if svc.State != api.ServiceRunning {
+		} else if state.Text != api.ServiceRunning {
 			count = state.Text + " " + count
 		}
 		name := link{svc.Name, serviceAddress(st, svc)}

@@ -17,6 +17,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/doctor"
 	"orch/engine/api"
+	"orch/engine/control/status"
 )
 
 // overviewBrowser returns a browser that has logged in to the page of a cluster.
@@ -167,12 +168,39 @@ func TestOverviewShowsAFailedServiceOnce(t *testing.T) {
 	require.Equal(t, []link{{"Details", "/service/shop/web"}, {"Review and roll back", "/stack/shop"}}, links)
 }
 
-func TestOverviewNamesARollback(t *testing.T) {
-	_, snap := overviewSnapshot(t, newFake(1))
-	snap.stacks[0].Release, snap.stacks[0].Outcome = 2, api.OutcomeRolledBack
-	shop := doctor.Subject{Kind: doctor.KindStack, ID: "shop"}
-	all := snap.problems([]doctor.Finding{{About: "stack shop", Subject: shop}})
-	require.Equal(t, "Stack shop: release 2 was rolled back", all[0].Title.Text)
+func TestPagesSayOnceWhatServesAfterARollback(t *testing.T) {
+	const why = "web.3 failed: no config"
+	c := newRolloutCluster(t)
+	r, p := c.status.Rollout, stackPage{T: t, snap: c.snapshot()}
+	r.Release, r.Outcome, r.Reason, c.status.Signals = 3, api.OutcomeRolledBack, why, nil
+	r.Journal[2] = endedOp(&api.Op{Kind: api.OpWaitHealthy, Reason: why}, false)
+	web := &api.ServiceStatus{
+		Name: "web", State: api.OutcomeRolledBack, Failed: true, Want: 2, Ready: 2, Reason: why, Rollout: r,
+	}
+	st := &api.StackStatus{
+		Stack: "shop", Release: 3, StableRelease: 2, Failed: true, Outcome: api.OutcomeRolledBack, Reason: why,
+		Phase: api.PhaseRollback, FailedLog: "shop/web.3#1", Services: []*api.ServiceStatus{web},
+	}
+	p.snap.stacks[0], p.snap.nodes, p.snap.info.Leader = st, &api.ListNodesResponse{}, "n"
+	p.client = &stackCluster{cluster: c.cluster, releases: []*api.Release{{Number: 3, Reason: why}}}
+	overview := p.snap.stackCards().Render() + p.snap.problems([]doctor.Finding{{
+		About: "stack shop", Summary: status.AftermathOf(st).Summary(), Problem: why,
+		Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
+	}})[0].element("n").Render()
+	pages := []string{overview, p.open("/stack/shop")(), p.openWith(newServiceCluster(2), "/service/shop/web")()}
+	for _, page := range pages {
+		p.has(page, "2 is serving and healthy; release 3 was rolled back", `good">running`, `!warn">rolled back`)
+	}
+	for _, page := range append(pages, p.openWith(c, "/rollout/shop/web")()) {
+		p.has(page, `href="/task/shop/web.3%231">Show the log`)
+		require.Equal(t, 1, strings.Count(page, why), page)
+	}
+	p.has(overview, "<small>release 2<")
+
+	st.Ahead = []string{"db"}
+	p.has(p.open("/stack/shop")(), "db is on a newer version", `warn">rolled back`)
+	st.Ahead, web.Ready = nil, 1
+	p.has(p.open("/stack/shop")(), "web is not healthy", `!good">running`)
 }
 
 func TestOverviewNetworks(t *testing.T) {

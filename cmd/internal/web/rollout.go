@@ -62,6 +62,10 @@ func (s *session) rollout(id string) content {
 func rolloutBanner(snap *snapshot, status *api.RolloutStatus, state rolloutState) notice {
 	n := notice{Tone: state.badge.Tone, Title: link{Text: state.headline}, Text: state.details}
 	n.Buttons = rolloutButtons(snap, status)
+	stack, _ := spec.SplitServiceID(status.Service)
+	if st := snap.stack(stack); st.GetRelease() == status.Rollout.Release {
+		n.Buttons = append(n.Buttons, failedLogButton(st)...)
+	}
 	now := badgeOf(status.Status.GetState())
 	if n.Tone == good && (now.Tone == warn || now.Tone == bad) {
 		n.Tone = now.Tone

@@ -55,7 +55,7 @@ func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
 			fmt.Sprintf("Release %d fails, which can roll back its other services too.", r.Rollout.Release),
 		}
 		b.Title = "Return to " + names.old
-		if r.Rollout.Plain {
+		if isOperatorRollback(r.Rollout) {
 			b.Ask.Confirm, b.Ask.Text = "Undo the rollback", b.Ask.Text[:1]
 		}
 	default:

@@ -20,7 +20,7 @@ func versionNamesOf(r *api.Rollout) versionNames {
 	if from != to && from != "" && to != "" {
 		return versionNames{from, to, true}
 	}
-	if r.Plain {
+	if isOperatorRollback(r) {
 		return versionNames{old: "the outgoing version", new: "the earlier version"}
 	}
 	return versionNames{old: "the previous version", new: fmt.Sprintf("release %d", r.Release)}
@@ -30,7 +30,7 @@ func versionNamesOf(r *api.Rollout) versionNames {
 type rolloutTerms struct{ Noun, Old, New string }
 
 func termsOf(r *api.Rollout) rolloutTerms {
-	if r.GetPlain() {
+	if isOperatorRollback(r) {
 		return rolloutTerms{"rollback", "outgoing", "restored"}
 	}
 	return rolloutTerms{"rollout", "old", "new"}

@@ -49,7 +49,7 @@ func (s *strategySource) element(
 ) *tree.Element {
 	steps = slices.DeleteFunc(slices.Clone(steps), func(s rolloutStep) bool { return s.origin == "" })
 	i := focalStep(steps)
-	if i < 0 || r.Plain {
+	if i < 0 || isOperatorRollback(r) {
 		return nil
 	}
 	if s.rollout != r.Id || s.err != nil && connect.CodeOf(s.err) != connect.CodeNotFound {

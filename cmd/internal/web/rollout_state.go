@@ -20,16 +20,20 @@ func rolloutStateOf(status *api.RolloutStatus) rolloutState {
 	r := status.Rollout
 	names := versionNamesOf(r)
 	b := badgeOf(render.RolloutState(r))
+	if r.Kept && (r.Outcome == "" || r.Outcome == api.OutcomeSucceeded) {
+		return rolloutState{badge{"not rolled back", warn}, "The rollback failed, so the service keeps " + names.new,
+			[]string{asSentence(r.Reason), asSentence(status.WaitsFor)}}
+	}
 	switch r.Outcome {
 	case "":
 		return openRolloutState(status)
 	case api.OutcomeSucceeded:
-		if r.Plain {
+		if isOperatorRollback(r) {
 			return rolloutState{b, "Rolled back to " + names.new, []string{asSentence(r.Reason)}}
 		}
 		return rolloutState{b, "Rolled out " + names.new, []string{asSentence(r.Reason)}}
 	case api.OutcomeRolledBack:
-		if r.Plain {
+		if isOperatorRollback(r) {
 			return rolloutState{badge{"undone", warn}, "The rollback was undone, so the service runs " + names.old,
 				[]string{asSentence(r.Reason)}}
 		}
@@ -56,13 +60,13 @@ func openRolloutState(status *api.RolloutStatus) rolloutState {
 		waits = "It continues at " + render.ClockTime(op.Deadline) + "."
 	}
 	switch {
-	case r.Phase == api.PhaseRollback && r.Plain:
+	case r.Phase == api.PhaseRollback && isOperatorRollback(r):
 		return rolloutState{badge{"undoing", warn}, "Undoing the rollback, and returning to " + names.old,
 			[]string{asSentence(r.Reason), waits}}
 	case r.Phase == api.PhaseRollback:
 		return rolloutState{badgeOf(api.ServiceRollingBack), "Rolling back to " + names.old,
 			[]string{asSentence(r.Reason), waits}}
-	case r.Plain:
+	case isOperatorRollback(r):
 		return rolloutState{badgeOf(api.ServiceRollingBack), "Rolling back to " + names.new, []string{waits}}
 	case !rolloutAwaitsSignal(r):
 		return rolloutState{badge{render.RolloutState(r), busy}, "Rolling out " + names.new, []string{waits}}
@@ -85,6 +89,10 @@ func lastOp(r *api.Rollout) *api.Op {
 	}
 	return r.Journal[len(r.Journal)-1]
 }
+
+// isOperatorRollback reports whether a rollout leads to an earlier version, without the strategy. A kept one has no
+// strategy either, but returns to the new version. r may be nil.
+func isOperatorRollback(r *api.Rollout) bool { return r.GetPlain() && !r.Kept }
 
 // rolloutIsOpen reports whether a rollout is in progress, or can be continued.
 func rolloutIsOpen(r *api.Rollout) bool { return r != nil && (r.Outcome == "" || state.Halted(r)) }

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -37,18 +38,20 @@ type rolloutStep struct {
 // rolloutStepsOf returns the steps for a rollout's journal and the ops that are expected after it.
 func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 	ops := slices.Concat(r.Journal, coming)
-	isRollback := false
+	isRollback, undo := false, undoStart(r, ops)
 	for i := 0; i < len(ops); i++ {
 		first, last := ops[i], ops[i]
 		if first.Kind == api.OpBegin {
-			if isRollback = first.Text != ""; !isRollback || i > 0 && ops[i-1].Kind == api.OpFail {
+			if isRollback = first.Text != ""; !isRollback || i == 0 || ops[i-1].Kind == api.OpFail {
 				continue // it only records the slots, or repeats the step before it
 			}
 		}
 		step := rolloutStep{Number: len(steps) + 1, State: stepComing, Tone: idle}
-		step.Text, step.Note = opWords(first, isRollback != r.Plain)
-		if text := undoWords(first, isRollback); r.Plain && text != "" {
-			step.Text = text
+		step.Text, step.Note = opWords(first, isRollback && i < undo)
+		if i == undo || i == undo-1 && first.Kind == api.OpFail {
+			step.Text = "Undo the rollback"
+		} else if i > undo && first.Kind == api.OpSucceed {
+			step.Text = "Finish undoing the rollback"
 		}
 		if i+1 < len(ops) && isWaitAfterReplace(first, ops[i+1]) {
 			i++
@@ -66,7 +69,24 @@ func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 		}
 		steps = append(steps, step)
 	}
+	for i := range steps {
+		if steps[i].State == stepFailed && steps[i].Result == asSentence(r.Reason) {
+			steps[i].Result = "" // the top of the page has it
+		}
+	}
 	return steps
+}
+
+// undoStart returns the index of the op from which on a rollback is undone, or one that no op has.
+func undoStart(r *api.Rollout, ops []*api.Op) int {
+	if r.Kept || r.Plain && r.Phase == api.PhaseRollback {
+		for i, op := range slices.Backward(ops) {
+			if op.Kind == api.OpBegin && i > 0 {
+				return i
+			}
+		}
+	}
+	return math.MaxInt
 }
 
 func isWaitAfterReplace(op, next *api.Op) bool {

@@ -204,7 +204,7 @@ func TestRolloutViewAfterFailure(t *testing.T) {
 		endedOp(&api.Op{Kind: api.OpBegin, Text: "rollback"}, true), endedOp(&api.Op{Kind: api.OpSucceed}, true))
 	r.Phase, r.Outcome, r.Reason, c.status.Signals = api.PhaseRollback, api.OutcomeRolledBack, why, nil
 	c.expect(t, []string{
-		"Rolled back to web:1", why, "step failed bad", "Wait until web.3 is healthy", why, "Give up and roll back",
+		"Rolled back to web:1", why, "step failed bad", "Wait until web.3 is healthy", "Give up and roll back",
 		"Finish the rollback",
 	}, "step coming", "step current", "<button")
 	r.Journal[2].Reason, r.Journal[2].ReasonPhrase = "", phrase.RolloutRolledBack
@@ -283,6 +283,7 @@ func TestAnOperatorsRollbackIsWordedAsOne(t *testing.T) {
 	c := newRolloutCluster(t)
 	r := c.status.Rollout
 	r.Plain, r.From, r.To, c.status.Signals = true, r.To, r.From, c.status.Signals[1:]
+	r.Journal[0].Text = "rollback"
 	r.Journal = append(r.Journal[:1], &api.Op{Kind: api.OpReplace, Slots: []string{"shop/web.2"}, BegunAt: r.CreatedAt})
 	unwanted := []string{"Strategy", `id="source"`, "Rolling out", "Rolled out", "Finish the rollout", "<b>new"}
 	c.expect(t, []string{
@@ -295,6 +296,8 @@ func TestAnOperatorsRollbackIsWordedAsOne(t *testing.T) {
 	r.Journal = append(r.Journal,
 		endedOp(&api.Op{Kind: api.OpBegin, Text: "rollback"}, true), endedOp(&api.Op{Kind: api.OpSucceed}, true))
 	c.expect(t, []string{"undone, so the service runs web:2", "Finish undoing the rollback"}, "Rolled back to")
+	r.Outcome, r.Phase, r.Kept = api.OutcomeSucceeded, api.PhaseForward, true
+	c.expect(t, []string{"Rollout of", "notice warn", "rollback failed, so the service keeps web:1"}, "Rolled back to")
 }
 
 func TestRollBackIsOfferedDuringARollout(t *testing.T) {

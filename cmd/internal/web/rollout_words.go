@@ -66,17 +66,6 @@ func opWords(op *api.Op, isRollback bool) (text, note string) {
 	return rollout.Text(op), ""
 }
 
-// undoWords returns the text of an op that starts or ends the undoing of an operator's rollback, or else "".
-func undoWords(op *api.Op, isUndoing bool) string {
-	switch {
-	case op.Kind == api.OpBegin, op.Kind == api.OpFail && op.Policy == api.OnFailureRollback:
-		return "Undo the rollback"
-	case op.Kind == api.OpSucceed && isUndoing:
-		return "Finish undoing the rollback"
-	}
-	return ""
-}
-
 func replaceWords(op *api.Op, isRollback bool) (text, note string) {
 	text, note = "Replace "+slotWords(op.Slots), "Start new, stop old"
 	if op.Order == api.OrderStopFirst {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -48,9 +49,14 @@ func (s *session) service(id string, q url.Values) content {
 		head := serviceHeading(snap, id, tasks, details.response.GetDeployRefusal())
 		back, noRollback := rollback.button(ctx, s.client, snap, id)
 		head.Buttons = append(head.Buttons, back...)
+		problem := serviceProblem(svc, head.State, explanation.response, rollout.Tone != "")
+		stack, _ := spec.SplitServiceID(id)
+		if st := snap.stack(stack); hasRecovered(svc) && svc.Warning == "" && svc.Rollout.GetRelease() == st.Release {
+			problem = cmp.Or(stackFailure(st).element("problem"), problem)
+		}
 		return pageOf(slices.Concat([]*tree.Element{
 			head.element(),
-			serviceProblem(svc, head.State, explanation.response, rollout.Tone != ""),
+			problem,
 			rollout.element("rollout:" + id), noRollback,
 		}, scaling.elements(ctx, s.client, id, svc), []*tree.Element{
 			serviceCharts(usage, id, svc.Autoscale != nil),
@@ -110,7 +116,7 @@ func serviceImageFacts(svc *api.ServiceStatus, tasks []*api.Task, imageByTask ma
 	for _, image := range others {
 		add("Image", image)
 	}
-	if svc.Rollout != nil && (svc.Rollout.Plain || svc.Version == svc.Rollout.FromVersion) {
+	if svc.Rollout != nil && (isOperatorRollback(svc.Rollout) || svc.Version == svc.Rollout.FromVersion) {
 		add("Restored image", own)
 	} else {
 		add("New image", own)

@@ -48,11 +48,11 @@ func serviceConfiguration(details serviceDetails) []*tree.Element {
 	}
 	return []*tree.Element{
 		table{
-			card: card{Title: "Ports" + which, Class: "service-config span-5"}, Columns: []string{"Port", "Published"},
+			card: card{Title: "Ports" + which, Class: "service-config span-4"}, Columns: []string{"Port", "Published"},
 			Empty: empty{Title: "It declares no ports"},
 		}.element("ports", portRows(svc.GetSpec().GetPorts())),
 		table{
-			card: card{Title: "Mounts" + which, Class: "service-config span-7"}, Columns: []string{"Path", "Source"},
+			card: card{Title: "Mounts" + which, Class: "service-config span-8"}, Columns: []string{"Path", "Source"},
 			Empty: empty{Title: "Nothing is mounted"},
 		}.element("mounts", mountRows(svc.GetStack(), svc.GetSpec().GetTask())),
 		element("environment", "service-fold", "Environment"+which, table{

@@ -12,6 +12,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/control/status"
 	"orch/engine/spec"
 )
 
@@ -31,7 +32,7 @@ func (s *session) stack(name string) content {
 			s.loadVolumes(ctx, &listed, &api.ListVolumesRequest{Stack: name})
 			volumes = stackVolumes(name, listed)
 		}
-		items := []*tree.Element{stackHeading(snap, st).element(), stackFailure(st)}
+		items := []*tree.Element{stackHeading(snap, st).element(), stackFailure(st).element("failure")}
 		for _, svc := range st.Services {
 			id := spec.ServiceID(name, svc.Name)
 			n := s.rolloutNotice(ctx, snap, id)
@@ -63,7 +64,7 @@ func stackHeading(snap *snapshot, st *api.StackStatus) heading {
 		urls.Links = append(urls.Links[:shown], link{fmt.Sprintf("%d more", len(urls.Links)-shown), "#routes"})
 	}
 	h := heading{Title: st.Stack, State: snap.stackBadge(st), Facts: []fact{
-		{"Release", cell{Text: fmt.Sprint(st.Release)}},
+		{"Release", cell{Text: fmt.Sprint(servingRelease(st))}},
 		{"Tasks", cell{Text: readyTasks(st)}},
 		{"Expires", cell{Text: dayAndMinute(st.ExpiresAt)}},
 		{"URLs", urls},
@@ -85,42 +86,13 @@ func stackHeading(snap *snapshot, st *api.StackStatus) heading {
 	return h
 }
 
-// stackFailure says why a stack has failed or is rolled back, or returns nil.
-func stackFailure(st *api.StackStatus) *tree.Element {
-	title := releaseFailure(st)
-	if title == "" {
-		return nil
-	}
-	text, why := render.StackState(st)
-	if st.Outcome == api.OutcomePaused {
-		text = st.Outcome
-	}
-	return notice{Tone: toneOf(text), Title: link{Text: capitalized(title)}, Text: []string{why}}.element("failure")
-}
-
-// releaseFailure says what went wrong with the newest release of a stack, or returns "".
-func releaseFailure(st *api.StackStatus) string {
-	text, _ := render.StackState(st)
-	release := fmt.Sprintf("release %d ", st.Release)
-	switch {
-	case text == "rolled back":
-		return release + "was rolled back"
-	case text == "rolling back":
-		return release + "is rolling back"
-	case text != "failed":
-		return ""
-	case st.Outcome == api.OutcomeFailed:
-		return release + "failed"
-	case st.Outcome == api.OutcomePaused:
-		return release + "is paused"
-	}
-	return "the stack needs an operator"
-}
-
 func stackServices(snap *snapshot, st *api.StackStatus) *tree.Element {
 	var rows, jobs []row
 	for _, svc := range st.Services {
-		state := cell{State: snap.serviceBadge(st.Stack, svc), Note: cmp.Or(svc.Reason, svc.Warning, svc.LastFailure)}
+		state := cell{State: snap.serviceBadge(st.Stack, svc), Note: cmp.Or(status.OwnReason(st, svc), svc.Warning)}
+		if svc.Reason == "" {
+			state.Note = cmp.Or(state.Note, svc.LastFailure)
+		}
 		if state.State == awaitsOperator {
 			state.Note = "its rollout waits for an operator" // the reason is a command, and the notice has its button
 		}
@@ -130,7 +102,7 @@ func stackServices(snap *snapshot, st *api.StackStatus) *tree.Element {
 		}
 		if r := svc.Rollout; r != nil && r.Outcome == "" && r.FromVersion != "" && svc.State == api.ServiceUpdating {
 			image.Note = fmt.Sprintf("rolling out: %d of %d updated", svc.Updated, svc.Want)
-			if r.Plain {
+			if isOperatorRollback(r) {
 				image.Note = fmt.Sprintf("%d of %d rolled back", svc.Updated, svc.Want)
 			}
 		}

@@ -51,7 +51,7 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, sna
 			IsNewest: i == 0,
 		}
 		if i == 0 {
-			c.newest = release.Spec
+			c.newest, item.IsExplained = release.Spec, stackFailure(st).Tone != "" && release.Reason == st.Reason
 		} else if mayRollBack {
 			item.Buttons = snap.offer(rollbackButton(previews, client, st, r.Releases[0], release)...)
 		}
@@ -71,12 +71,13 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, sna
 
 type releaseItem struct {
 	*api.Release
-	State    badge
-	When     string
-	IsNewest bool
-	Previous uint64 // the release that Changes compares it with; 0: none is kept
-	Changes  []releaseChange
-	Buttons  []offered
+	State       badge
+	When        string
+	IsNewest    bool
+	IsExplained bool   // the top of the page has its reason
+	Previous    uint64 // the release that Changes compares it with; 0: none is kept
+	Changes     []releaseChange
+	Buttons     []offered
 }
 
 type releaseChange struct {

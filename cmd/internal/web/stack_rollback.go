@@ -49,8 +49,10 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 
 // describePreview returns the paragraphs about the dry run of a rollback.
 func describePreview(preview *api.ApplyResponse) []string {
-	text := append(describeRollback(preview.Changes),
-		"The rollback follows the `rollback` policy instead of the strategy, and replaces any rollout in progress.")
+	text := describeRollback(preview.Changes)
+	if preview.Pace != "" { // older engines run the strategy
+		text = append(text, "The rollback skips the strategy, and takes over from a rollout that is in progress.")
+	}
 	for _, w := range preview.Warnings {
 		text = append(text, "Warning: "+w)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
@@ -21,6 +22,9 @@ func (s *snapshot) stackBadge(st *api.StackStatus) badge {
 	text, _ := render.StackState(st)
 	if st.Outcome == api.OutcomePaused || st.Outcome == api.OutcomeNeedsOperator {
 		text = st.Outcome
+	}
+	if a := status.AftermathOf(st); a != nil && a.Healthy && isRestored(st) {
+		text = api.ServiceRunning
 	}
 	if text == api.ServiceRunning && isStackAsleep(st) {
 		text = api.ServiceAsleep
@@ -43,6 +47,9 @@ func isStackAsleep(st *api.StackStatus) bool {
 // serviceBadge returns the state of a service. One that the API calls in progress may not get on without a person.
 func (s *snapshot) serviceBadge(stack string, svc *api.ServiceStatus) badge {
 	b, id := badgeOf(svc.State), spec.ServiceID(stack, svc.Name)
+	if hasRecovered(svc) && svc.Want > 0 {
+		b = badgeOf(api.ServiceRunning)
+	}
 	fitsNowhere := func(t *api.Task) bool {
 		return t.NodeId == "" && t.ServiceId == id && t.Wait != nil && state.Wanted(t)
 	}
@@ -57,7 +64,7 @@ func (s *snapshot) serviceBadge(stack string, svc *api.ServiceStatus) badge {
 		return b
 	case svc.Ready == 0 && slices.ContainsFunc(s.tasks.GetTasks(), fitsNowhere):
 		return unplaced
-	case svc.State == api.ServiceUpdating && svc.Rollout.GetPlain():
+	case svc.State == api.ServiceUpdating && isOperatorRollback(svc.Rollout):
 		return badgeOf(api.ServiceRollingBack)
 	case rolloutAwaitsSignal(svc.Rollout):
 		return awaitsOperator

@@ -28,7 +28,7 @@ func TestServiceWithoutAReadyTaskIsDown(t *testing.T) {
 	st := &api.StackStatus{Stack: "shop", Services: []*api.ServiceStatus{svc}}
 	task := &api.Task{ServiceId: "shop/web", NodeId: "n1", Desired: api.TaskDesired_TASK_DESIRED_RUN}
 	snap := &snapshot{tasks: &api.ListTasksResponse{Tasks: []*api.Task{task}}}
-	require.Equal(t, warn, snap.stackBadge(st).Tone)
+	require.Equal(t, good, snap.serviceBadge("shop", svc).Tone)
 	svc.Ready = 0
 	require.Equal(t, badge{"down", bad}, snap.stackBadge(st))
 	svc.State = api.ServiceStarting

@@ -35,5 +35,5 @@ func (s *snapshot) tile(t *api.Task) tile {
 // isNew reports whether a task has the new version of a rollout that is in progress or halted.
 func (s *snapshot) isNew(t *api.Task) bool {
 	r := s.service(t.ServiceId).GetRollout()
-	return rolloutIsOpen(r) && !r.Plain && r.FromVersion != r.ToVersion && t.Version == r.ToVersion
+	return rolloutIsOpen(r) && !isOperatorRollback(r) && r.FromVersion != r.ToVersion && t.Version == r.ToVersion
 }
