@@ -54,7 +54,7 @@ func (l *loader) attempt(ctx context.Context, listening bool) error {
 		return err
 	}
 	l.progress("starting "+service, 0, b.Size)
-	t, err := l.space.Start(ctx, l.order.Loader, l.data, func(text string) { l.progress(text, 0, b.Size) })
+	t, err := l.space.Start(ctx, l.order.Loader, l.data, func(text string) { l.progress(text, 0, 0) })
 	if err == nil {
 		err = t.Ready(ctx, listening)
 	}

@@ -22,7 +22,7 @@ func (n *Node) verify(ctx context.Context, o *api.BackupOrder, progress progress
 		if err := n.fill(ctx, o, space, space.Data(), progress); err != nil || o.Job == nil {
 			return err
 		}
-		note := func(text string) { progress(text, b.Size, b.Size) }
+		note := func(text string) { progress(text, 0, 0) } // the backup's size says nothing about the job
 		note("starting job " + o.Job.Service)
 		job, err := space.Start(ctx, o.Job, dataOf(o.Run, space.Data()), note)
 		if err != nil {

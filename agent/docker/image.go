@@ -14,6 +14,7 @@ import (
 	"orch/agent/engines"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/bytesize"
 	"orch/internal/lazyregexp"
 )
 
@@ -153,7 +154,7 @@ func readPull(body io.Reader, ref string, now func() time.Time, progress func(st
 		}
 		if all.total > 0 && now().Sub(reported) >= 500*time.Millisecond {
 			reported = now()
-			progress(fmt.Sprintf("pulling %s: %d of %d MB", ref, all.done/1e6, max(all.total/1e6, 1)))
+			progress(fmt.Sprintf("pulling %s: %s", ref, bytesize.Progress(all.done, all.total)))
 		}
 	}
 }

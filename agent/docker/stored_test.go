@@ -25,6 +25,7 @@ import (
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/engine/api/layerchunk"
+	"orch/internal/bytesize"
 )
 
 // storedNode is a runtime with a real daemon, in a cluster that stores images.
@@ -153,8 +154,8 @@ func (n *storedNode) skipsLayers(base []byte) {
 	}
 	var progress []string
 	err := n.rt.Prepare(n.t.Context(), n.task(first), func(text string) { progress = append(progress, text) })
-	size := (len(base) + len(one)) / 1e6
-	if err != nil || !slices.Contains(progress, fmt.Sprintf("loading build:.: %d of %d MB", size, size)) {
+	size := bytesize.Format(int64(len(base) + len(one)))
+	if err != nil || !slices.Contains(progress, "loading build:.: 100% of "+size) {
 		n.t.Fatalf("%v after %q", err, progress)
 	}
 	n.wantOutput(first, "one")

@@ -14,6 +14,7 @@ import (
 	"orch/agent/engines"
 	"orch/engine/api"
 	"orch/engine/api/layerchunk"
+	"orch/internal/bytesize"
 )
 
 var errMismatch = errors.New("its content doesn't match its hash")
@@ -125,7 +126,7 @@ func (f *fetcher) write(t *transfer, frame []byte) error {
 		return t.writeErr
 	}
 	t.offset, f.done = t.offset+n, f.done+n
-	f.watchers.report(f.image, fmt.Sprintf("%d of %d MB", f.done/1e6, max(f.total/1e6, 1)))
+	f.watchers.report(f.image, bytesize.Progress(f.done, f.total))
 	return nil
 }
 

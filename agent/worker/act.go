@@ -148,11 +148,11 @@ func (a *actor) running(seen task.Observed, adopted bool) {
 			}
 		}
 		if seen.Phase != task.Running {
-			s.State, s.Message = api.TaskState_TASK_STATE_STARTING, "it has ended at once"
+			s.State, s.Message = api.TaskState_TASK_STATE_STARTING, "it exited right after it started"
 		} else if check == nil {
 			s.State, s.Ready, s.Message = api.TaskState_TASK_STATE_RUNNING, true, ""
 		} else if s.State < api.TaskState_TASK_STATE_STARTING {
-			s.State, s.Message = api.TaskState_TASK_STATE_STARTING, "waits for its first good health check"
+			s.State, s.Message = api.TaskState_TASK_STATE_STARTING, "waiting for its first good health check"
 			if s.ImageHealth != nil {
 				s.Message += ", which its image declares: " + api.CheckCommand(check)
 			}
@@ -247,9 +247,9 @@ func (a *actor) readiness(h Health) {
 			s.ImageHealth, a.unproven = a.unproven, nil
 		}
 		s.Ready = h.Healthy || s.Ready && (!h.GivenUp || a.unproven != nil)
-		s.Message = "not ready: " + h.Reason
+		s.Message = "health check failed: " + h.Reason
 		if s.ImageHealth != nil {
-			s.Message = "not ready: health check of its image: " + h.Reason
+			s.Message = "its image's health check failed: " + h.Reason
 		}
 		if h.Healthy {
 			s.State, s.Message = api.TaskState_TASK_STATE_RUNNING, ""

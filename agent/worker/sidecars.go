@@ -192,7 +192,7 @@ func (c *sidecars) reach(ctx context.Context, which func(*sidecar) bool, enough 
 			return true
 		}
 		c.a.update(func(s *api.TaskStatus) {
-			s.HostFaultSince, s.Message = is.GetHostFaultSince(), "waits for "+late.what()
+			s.HostFaultSince, s.Message = is.GetHostFaultSince(), "waiting for "+late.what()
 			if is.GetMessage() != "" {
 				s.Message = late.what() + ": " + is.Message
 			}

@@ -59,7 +59,7 @@ func (r *rig) sidecar(i int, run uint32, state api.TaskState, ready bool) {
 func TestSidecarsInOrder(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.assign(true, as(main, with("proxy before alone", "logs after alone")))
-		r.want(main, preparing, false, `sidecar "proxy": waits for its first good health check`)
+		r.want(main, preparing, false, `sidecar "proxy": waiting for its first good health check`)
 		if r.rt.done("start", main) > 0 {
 			r.Error("it started before its sidecar was ready")
 		}
@@ -100,7 +100,7 @@ func TestCheckOfASidecarsImage(t *testing.T) {
 		r.rt.health = &api.HealthCheck{Type: "ready"}
 		unchecked := func(a *api.Assignment) { a.Spec.Health = &api.HealthCheck{Type: "none"} }
 		r.assign(true, as(main, unchecked, with("logs after alone")))
-		r.want(main, up, false, `sidecar "logs" isn't ready: waits for its first good health check`)
+		r.want(main, up, false, `sidecar "logs" isn't ready: waiting for its first good health check`)
 		r.health["ready"] <- worker.Health{Healthy: true}
 		r.settle(0)
 		r.want(main, up, true, "")
@@ -119,7 +119,7 @@ func TestCheckOfASidecarsImage(t *testing.T) {
 		}
 		r.health["ready"] <- failed
 		r.settle(0)
-		r.want(main, up, false, `sidecar "logs" isn't ready: not ready: health check of its image: no answer`)
+		r.want(main, up, false, `sidecar "logs" isn't ready: its image's health check failed: no answer`)
 		r.settle(time.Second)
 		r.sidecar(0, 1, up, false)
 		r.health["ready"] <- worker.Health{Healthy: true}

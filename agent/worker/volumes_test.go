@@ -170,7 +170,7 @@ func TestASuccessorWaitsForAWriterThatWasGivenUp(t *testing.T) {
 				if r.rt.done("start", next) > 0 {
 					t.Fatalf("two writers: %q", r.rt.calls)
 				}
-				r.want(next, preparing, false, "waits until task "+old)
+				r.want(next, preparing, false, "waiting until task "+old)
 				r.settle(4 * time.Second)
 				r.want(next, up, true, "")
 			})

@@ -267,8 +267,8 @@ func TestCheckOfTheImage(t *testing.T) {
 			as("own", func(a *api.Assignment) { a.Spec.Health = &api.HealthCheck{Type: "live"} }),
 			as("none", func(a *api.Assignment) { a.Spec.Health = &api.HealthCheck{Type: "none"} }),
 		)
-		r.want("a", starting, false, "waits for its first good health check, which its image declares: curl localhost")
-		r.want("own", starting, false, "waits for its first good health check")
+		r.want("a", starting, false, "waiting for its first good health check, which its image declares: curl localhost")
+		r.want("own", starting, false, "waiting for its first good health check")
 		r.want("job", up, true, "")
 		r.want("none", up, true, "")
 		for _, id := range []string{"a", "own", "job", "none"} {
@@ -278,7 +278,7 @@ func TestCheckOfTheImage(t *testing.T) {
 		}
 		r.health["ready"] <- worker.Health{Reason: "curl localhost: exit 7"}
 		r.settle(0)
-		r.want("a", starting, false, "not ready: health check of its image: curl localhost: exit 7")
+		r.want("a", starting, false, "its image's health check failed: curl localhost: exit 7")
 		r.health["ready"] <- worker.Health{Healthy: true}
 		r.settle(0)
 		r.want("a", up, true, "")
@@ -312,7 +312,7 @@ func TestUpgradeFindsTheCheckOfTheImage(t *testing.T) {
 		}
 		r.health["ready"] <- failed
 		r.settle(0)
-		r.want("a", up, false, "not ready: health check of its image: no answer")
+		r.want("a", up, false, "its image's health check failed: no answer")
 		if r.rt.done("start", "a") != 1 || r.rt.done("stop", "a") != 0 {
 			t.Errorf("calls: %q", r.rt.calls)
 		}
@@ -322,16 +322,16 @@ func TestUpgradeFindsTheCheckOfTheImage(t *testing.T) {
 func TestReadinessGates(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.assign(true, as("a", func(a *api.Assignment) { a.Spec.Health = &api.HealthCheck{Type: "ready"} }))
-		r.want("a", starting, false, "waits for its first good health check")
+		r.want("a", starting, false, "waiting for its first good health check")
 		r.health["ready"] <- worker.Health{Reason: "connection refused"}
 		r.settle(0)
-		r.want("a", starting, false, "not ready: connection refused")
+		r.want("a", starting, false, "health check failed: connection refused")
 		r.health["ready"] <- worker.Health{Healthy: true}
 		r.settle(0)
 		r.want("a", up, true, "")
 		r.health["ready"] <- worker.Health{Reason: "503", GivenUp: true}
 		r.settle(0)
-		r.want("a", up, false, "not ready: 503")
+		r.want("a", up, false, "health check failed: 503")
 		if r.rt.done("stop", "a") != 0 {
 			t.Error("readiness is no reason to stop a task")
 		}
@@ -448,7 +448,7 @@ func TestNoStaleMessage(t *testing.T) {
 		r.rt.mu.Unlock()
 		r.settle(2 * time.Second)
 		r.want("a", up, true, "")
-		r.want("b", starting, false, "waits for its first good health check")
+		r.want("b", starting, false, "waiting for its first good health check")
 	})
 }
 

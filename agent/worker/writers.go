@@ -30,7 +30,7 @@ func (a *actor) isOnlyWriter(ctx context.Context) bool {
 
 // otherWriter returns why the actor's task can't be the only writer of its data yet, or "".
 func (a *actor) otherWriter(ctx context.Context) task.Blocked {
-	const unlisted = "waits until its runtime has listed the earlier tasks on this node"
+	const unlisted = "waiting until its runtime has listed the earlier tasks on this node"
 	a.w.mu.Lock()
 	listed := a.w.listed[a.t.Spec.Runtime]
 	a.w.mu.Unlock()
@@ -68,7 +68,7 @@ func (a *actor) otherWriter(ctx context.Context) task.Blocked {
 	if len(writers) == 0 {
 		return ""
 	}
-	return task.Blocked("waits until task " + slices.Min(writers) + " has stopped, which may write to its data")
+	return task.Blocked("waiting until task " + slices.Min(writers) + " has stopped, which may write to its data")
 }
 
 // lingers reports whether the task is over for the engine, while it or one of its sidecars may still be running.

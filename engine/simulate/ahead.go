@@ -19,6 +19,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // From returns a world that is a copy of a cluster. Its disks are as the rows of volumes say.
@@ -236,8 +237,8 @@ func planned(v state.View, r *api.Rollout, now time.Time) *api.PlannedRollout {
 	case len(r.Journal) == 0:
 		p.Reason, _, _ = rollout.Waits(v, r, now)
 	default:
-		p.Reason = fmt.Sprintf("not through after %s and %d ops",
-			end.AsTime().Sub(r.CreatedAt.AsTime()), len(r.Journal))
+		p.Reason = fmt.Sprintf("not finished after %s and %d steps",
+			span.Format(end.AsTime().Sub(r.CreatedAt.AsTime())), len(r.Journal))
 	}
 	return p
 }

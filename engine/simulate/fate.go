@@ -28,8 +28,8 @@ func (w *World) fate(t *api.Task) Fate {
 
 const (
 	crashed   = "exited with code 1"
-	firstGood = "waits for its first good health check"
-	sick      = "not ready: its health check fails"
+	firstGood = "waiting for its first good health check"
+	sick      = "its health check fails"
 )
 
 // befalls returns the status that a task's fate gives it now (nil: it stays as it is), which

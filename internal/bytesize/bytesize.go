@@ -14,6 +14,11 @@ func Format[T int64 | uint64](bytes T) string {
 	return fmt.Sprintf("%.4g %s", n, units[unit])
 }
 
+// Progress returns how much of a transfer is done: "40% of 38.6 MiB". The text changes at most 100 times.
+func Progress(done, total int64) string {
+	return fmt.Sprintf("%d%% of %s", min(done, total)*100/max(total, 1), Format(total))
+}
+
 // Short returns a size for narrow columns, as `ls -h` does: "1.5G".
 func Short[T uint64 | float64](bytes T) string {
 	n, unit := float64(bytes), 0

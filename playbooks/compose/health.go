@@ -3,8 +3,9 @@ package compose
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
+
+	"orch/internal/span"
 )
 
 // health reads a health check.
@@ -82,11 +83,11 @@ func (im *importer) checkTimes(at []string, options []part) []part {
 	}
 	every := max(interval, limit)
 	if every != dockerInterval || limit != cmp.Or(timeout, inDocker) {
-		im.note(at, "the health check runs every %s, for %s at most", shortDuration(every), shortDuration(limit))
+		im.note(at, "the health check runs every %s, for %s at most", span.Format(every), span.Format(limit))
 	}
 	set := func(name string, old, now time.Duration) {
 		i := slices.IndexFunc(options, func(o part) bool { return o.name == name })
-		switch value := text(shortDuration(now)); {
+		switch value := text(span.Format(now)); {
 		case now == old: // it may be a variable
 		case i < 0:
 			options = append(options, part{name: name, value: value})
@@ -97,18 +98,6 @@ func (im *importer) checkTimes(at []string, options []part) []part {
 	set("interval", interval, every)
 	set("timeout", timeout, limit)
 	return options
-}
-
-// shortDuration returns a duration without parts that are 0.
-func shortDuration(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
 }
 
 // test returns the command of a health check, or nil if it has none.

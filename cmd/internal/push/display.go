@@ -60,7 +60,7 @@ func bar(done float64) string {
 
 func (d *display) copying(synced, needed uint32) {
 	d.trouble = ""
-	d.paint(fmt.Sprintf("Copying between engines: %d of the %d required have the image", synced, needed))
+	d.paint(fmt.Sprintf("Copying between engines: %d of %d required copies are stored", synced, needed))
 }
 
 func (d *display) retrying(why string) {

@@ -23,7 +23,7 @@ func Policy(a *api.AutoscaleSpec) string {
 	if a.ParamsJson == "" || a.ParamsJson == "{}" {
 		return a.Policy
 	}
-	return a.Policy + " with " + a.ParamsJson
+	return a.Policy + " with " + Params(a.ParamsJson)
 }
 
 // Pinned says that the count of a service is pinned, and how to end that.

@@ -19,6 +19,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state/phrase"
 	"orch/internal/bytesize"
+	"orch/internal/span"
 )
 
 // BackupSubject returns a subject with its copy, if it has several.
@@ -39,7 +40,7 @@ func Elapsed(d *durationpb.Duration) string {
 	case took < time.Minute:
 		return took.Round(100 * time.Millisecond).String()
 	default:
-		return took.Round(time.Second).String()
+		return span.Format(took.Round(time.Second))
 	}
 }
 

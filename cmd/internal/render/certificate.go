@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/internal/span"
 )
 
 // Certificate returns the state of a route's certificate in words.
@@ -35,7 +36,7 @@ func Certificate(r *api.RouteStatus) string {
 		text += ": " + c.Reason
 	}
 	if c.RetryAt != nil {
-		text += "; next attempt in " + max(time.Until(c.RetryAt.AsTime()), 0).Round(time.Second).String()
+		text += "; next attempt in " + span.Format(max(time.Until(c.RetryAt.AsTime()), 0).Round(time.Second))
 	}
 	return text
 }

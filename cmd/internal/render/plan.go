@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/spec"
+	"orch/internal/span"
 )
 
 // actionMarks has the mark of each Change.action.
@@ -113,13 +114,15 @@ func PrintChanges(out io.Writer, changes []*api.Change) {
 // Effect describes what a change does to tasks, or returns "".
 func Effect(c *api.Change) string { return effects[c.Effect] }
 
-// ChangedFields returns the fields of a change that are worth showing, with short digests.
+// ChangedFields returns the fields of a change that are worth showing, with short digests and without JSON.
 func ChangedFields(c *api.Change) []*api.FieldChange {
 	short := func(digest string) string { return ShortDigest(strings.Trim(digest, `"`)) }
 	fields := withoutImageIDs(c.Fields)
 	for i, f := range fields {
 		if f.Path == "digest" || strings.HasSuffix(f.Path, ".digest") {
 			fields[i] = &api.FieldChange{Path: f.Path, Old: short(f.Old), New: short(f.New), Origin: f.Origin}
+		} else {
+			fields[i] = readable(c.Kind, f)
 		}
 	}
 	return fields
@@ -154,15 +157,15 @@ const (
 // printPlannedRollout prints the ops that a strategy would choose, one per line. Waits are on the line of the op
 // before.
 func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
-	by := fmt.Sprintf("\n%s by %s", r.Service, cmp.Or(r.Strategy, rollout.Library))
+	by := fmt.Sprintf("\n%s with strategy %s", r.Service, cmp.Or(r.Strategy, rollout.Library))
 	if len(r.Ops) == 0 {
-		fmt.Fprintf(out, "%s would not start: it %s\n", by, cmp.Or(r.Reason, "waits"))
+		fmt.Fprintf(out, "%s would not start: %s\n", by, cmp.Or(r.Reason, "it has to wait"))
 		return
 	}
 	if order != "" {
 		by += ", " + order
 	}
-	fmt.Fprintf(out, "%s, if all goes well (at least %s):\n", by, r.Takes.AsDuration())
+	fmt.Fprintf(out, "%s, if all goes well (at least %s):\n", by, span.Format(r.Takes.AsDuration()))
 	var lines []string
 	for _, op := range r.Ops {
 		text := OpText(op)
@@ -171,7 +174,7 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 			continue
 		case op.Kind == api.OpWaitHealthy && len(lines) > 0:
 			if d := op.Duration.AsDuration(); d > 0 {
-				lines[len(lines)-1] += fmt.Sprintf(", healthy for %s", d)
+				lines[len(lines)-1] += fmt.Sprintf(", healthy for %s", span.Format(d))
 				if op.During != "" {
 					lines[len(lines)-1] += " during " + op.During
 				}
@@ -193,7 +196,7 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 		fmt.Fprintf(out, "  %2d. %s\n", i+1, line)
 	}
 	if r.Outcome != api.OutcomeSucceeded {
-		end := strings.TrimPrefix(strings.TrimSuffix(r.Outcome+": "+r.Reason, ": "), ": ")
+		end := strings.TrimPrefix(strings.TrimSuffix(inWords(r.Outcome)+": "+r.Reason, ": "), ": ")
 		fmt.Fprintf(out, "  Outcome: %s\n", end)
 	}
 }

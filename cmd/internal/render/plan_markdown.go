@@ -105,7 +105,7 @@ func problemLines(p *api.Plan) (lines []string) {
 	for _, r := range p.Rollouts {
 		if r.Outcome != "" && r.Outcome != api.OutcomeSucceeded {
 			lines = append(lines,
-				fmt.Sprintf("! the rollout of %s would end as %s: %s", r.Service, r.Outcome, r.Reason))
+				fmt.Sprintf("! the rollout of %s would end as %s: %s", r.Service, inWords(r.Outcome), r.Reason))
 		}
 	}
 	return lines
@@ -145,7 +145,7 @@ func changeLines(changes []*api.Change) (lines []string) {
 		}
 		lines = append(lines, line+origin(c.Origin))
 		for _, f := range withoutImageIDs(c.Fields) {
-			lines = append(lines, "    "+f.Path+": "+fieldChange(f))
+			lines = append(lines, "    "+f.Path+": "+fieldChange(c.Kind, f))
 		}
 	}
 	return lines
@@ -153,9 +153,10 @@ func changeLines(changes []*api.Change) (lines []string) {
 
 // fieldChange describes a change, with its values only if they can't be secrets. Variables, commands and configs may
 // have been given one as a parameter.
-func fieldChange(f *api.FieldChange) string {
+func fieldChange(kind string, f *api.FieldChange) string {
 	switch {
 	case plainField.MatchString(f.Path), plainValue.MatchString(f.Old) && plainValue.MatchString(f.New):
+		f = readable(kind, f)
 		return OrNone(f.Old) + " -> " + OrNone(f.New)
 	case f.Old == "":
 		return "added"

@@ -157,7 +157,7 @@ func inWords(value string) string { return strings.ReplaceAll(value, "_", " ") }
 // ready returns how many slots of a service are ready or, during an update, have the new version.
 func ready(s *api.ServiceStatus) string {
 	if s.State == api.ServiceUpdating {
-		return fmt.Sprintf("%d of %d new", s.Updated, s.Want)
+		return fmt.Sprintf("(%d of %d replaced)", s.Updated, s.Want)
 	}
 	return fmt.Sprintf("%d/%d", s.Ready, s.Want)
 }
@@ -201,7 +201,7 @@ func (p *Progress) end(s *api.StackStatus, converged bool) {
 	if p.Place != "" {
 		where = " on " + p.Place
 	}
-	fmt.Fprintf(p.out, "Converged after %s%s.\n", time.Since(p.started).Round(10*time.Millisecond), where)
+	fmt.Fprintf(p.out, "Converged after %s%s.\n", rounded(time.Since(p.started)), where)
 	if s.Reason != "" {
 		fmt.Fprintln(p.out, "  "+term.Line(s.Reason))
 	}

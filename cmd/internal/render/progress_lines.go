@@ -74,6 +74,9 @@ func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string)
 func (l *serviceLines) next(svc *api.ServiceStatus, why string, final, once bool, now time.Time) string {
 	state := fmt.Sprintf("%s: %s %s", svc.Name, stateText(svc), ready(svc))
 	line := withReason(state, why)
+	if svc.Ready == 0 && strings.HasPrefix(why, stateText(svc)+" ") { // don't say the state twice
+		line = withReason(svc.Name, why)
+	}
 	if gist := state + ": " + withoutDigits(why); gist != l.gist {
 		l.gist, l.since = gist, now
 	}

@@ -40,7 +40,7 @@ func TestCrashLoopPrintsOnce(t *testing.T) {
 		backoff := fmt.Sprintf("%s; restarts after %d failures in a row", failure, attempt)
 		p.lasts(2<<attempt, web("waiting", backoff, failure), waits("web.1 failed"))
 		p.lasts(3, web("waiting", "is being prepared", failure), waits("web.1 is starting"))
-		p.lasts(3, web("starting", "not ready: connection refused", failure), waits("web.1 is starting"))
+		p.lasts(3, web("starting", "health check failed: connection refused", failure), waits("web.1 is starting"))
 		p.lasts(1, web("waiting", "creating tasks", ""), waits("web.1 failed"))
 	}
 	require.Equal(t, []string{

@@ -17,6 +17,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/internal/span"
 )
 
 // RolloutState returns the outcome of a rollout or, before it has one, its phase.
@@ -72,7 +73,7 @@ const maxOpText = 72
 
 // OpText returns a short line that describes an op.
 func OpText(op *api.Op) string {
-	text := rollout.Text(op)
+	text := rollout.Label(op)
 	if op.Kind == api.OpFail {
 		text = strings.TrimSuffix("fail "+op.Policy, " ")
 	}
@@ -108,18 +109,27 @@ func OpDuration(op *api.Op) string {
 	case d < time.Minute:
 		return d.Round(100 * time.Millisecond).String()
 	}
-	return d.Round(time.Second).String()
+	return span.Format(d.Round(time.Second))
 }
 
-// OpResult returns who ended an op, or its result.
-func OpResult(op *api.Op) string {
+// OpResult returns who ended an op, or its result, unless it only repeats the reason of the rollout r.
+func OpResult(r *api.Rollout, op *api.Op) string {
 	switch {
 	case op.By != "":
 		return "by " + term.Line(op.By)
-	case op.Kind == api.OpBegin:
+	case op.Kind == api.OpBegin, (op.Kind == api.OpSucceed || op.Kind == api.OpFail) && op.Reason == r.Reason:
 		return ""
 	}
-	return term.Line(op.Reason)
+	return ResultText(op, op.Reason)
+}
+
+// ResultText returns the result of an op or of one of its samples for people. Results have the op's durations in Go's
+// form, which strategies and their tests may rely on.
+func ResultText(op *api.Op, result string) string {
+	for _, d := range []time.Duration{op.Timeout.AsDuration(), op.Probe.GetWindow().AsDuration()} {
+		result = strings.Replace(result, "in "+d.String(), "in "+span.Format(d), 1)
+	}
+	return term.Line(result)
 }
 
 // SlotCounts returns how many slots have the new and the old version, and how many surge tasks there are.
@@ -156,14 +166,14 @@ func SlotCounts(s *api.RolloutStatus) string {
 func WaitLines(s *api.RolloutStatus) []string {
 	var lines []string
 	if s.WaitsFor != "" {
-		line := "It " + term.Line(s.WaitsFor)
+		lines = append(lines, "Current step: "+term.Line(s.WaitsFor))
 		if s.Since != nil {
-			line += ", for " + cli.Ago(s.Since)
+			line := "It started " + cli.Ago(s.Since) + " ago"
+			if s.Until != nil {
+				line += ", and ends by " + ClockTime(s.Until)
+			}
+			lines = append(lines, line+".")
 		}
-		if s.Until != nil {
-			line += ", until " + ClockTime(s.Until) + " at most"
-		}
-		lines = append(lines, line+".")
 	}
 	for _, x := range s.Signals {
 		lines = append(lines, fmt.Sprintf("  %-42s %s", rollout.SignalCommand(s.Service, x.Name), term.Line(x.Text)))

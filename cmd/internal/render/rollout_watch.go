@@ -111,7 +111,7 @@ func (p *rolloutProgress) print(s *api.RolloutStatus) {
 	p.printed = min(p.printed, len(r.Journal))
 	for ; p.printed < len(r.Journal) && r.Journal[p.printed].EndedAt != nil; p.printed++ {
 		op := r.Journal[p.printed]
-		line := fmt.Sprintf("%s %s  %s  %s", OpMark(op), OpText(op), OpDuration(op), OpResult(op))
+		line := fmt.Sprintf("%s %s  %s  %s", OpMark(op), OpText(op), OpDuration(op), OpResult(r, op))
 		fmt.Fprintln(p.out, strings.TrimRight(line, " "))
 	}
 	wait := fmt.Sprint(len(r.Journal), r.Outcome)
@@ -119,8 +119,10 @@ func (p *rolloutProgress) print(s *api.RolloutStatus) {
 		return
 	}
 	p.wait = wait
-	if r.Outcome != "" {
-		fmt.Fprintln(p.out, term.Line(strings.TrimSuffix(r.Outcome+": "+r.Reason, ": ")))
+	if r.Outcome == api.OutcomeSucceeded || r.Outcome == api.OutcomeSuperseded {
+		fmt.Fprintln(p.out, withReason(r.Outcome, r.Reason))
+	} else if r.Outcome != "" {
+		fmt.Fprintln(p.out, inWords(r.Outcome)) // the command's error has the reason
 	} else if len(r.Journal) == 0 || r.Journal[len(r.Journal)-1].EndedAt == nil {
 		fmt.Fprintln(p.out, "… "+term.Line(s.WaitsFor))
 	}
@@ -129,7 +131,7 @@ func (p *rolloutProgress) print(s *api.RolloutStatus) {
 // rolloutTitle returns the service, the versions and the strategy of a rollout.
 func rolloutTitle(s *api.RolloutStatus) string {
 	r := s.Rollout
-	return fmt.Sprintf("%s, release %d: %s -> %s by %s",
+	return fmt.Sprintf("%s, release %d: %s -> %s with strategy %s",
 		s.Service, r.Release, r.FromVersion, r.ToVersion, StrategyName(r))
 }
 
@@ -141,14 +143,17 @@ const (
 // rolloutBlock returns the lines that a terminal shows.
 func rolloutBlock(s *api.RolloutStatus) string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "%s, %s\n", rolloutTitle(s), RolloutState(s.Rollout))
+	fmt.Fprintf(&out, "%s, %s\n", rolloutTitle(s), inWords(RolloutState(s.Rollout)))
+	if r := s.Rollout; r.Reason != "" && (r.Outcome == "" || r.Outcome == api.OutcomeSucceeded) {
+		fmt.Fprintln(&out, "  "+term.Line(r.Reason))
+	}
 	ops := s.Rollout.Journal
 	if n := len(ops) - blockOps; n > 0 {
-		fmt.Fprintf(&out, "    %d ops before these\n", n)
+		fmt.Fprintf(&out, "    %d earlier steps\n", n)
 		ops = ops[n:]
 	}
 	for _, op := range ops {
-		fmt.Fprintf(&out, "  %s %-64s %8s  %s\n", OpMark(op), OpText(op), OpDuration(op), OpResult(op))
+		fmt.Fprintf(&out, "  %s %-64s %8s  %s\n", OpMark(op), OpText(op), OpDuration(op), OpResult(s.Rollout, op))
 	}
 	fmt.Fprintf(&out, "  %s  %s\n", slotMarks(s), SlotCounts(s))
 	shown := 0

@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/internal/bytesize"
+	"orch/internal/span"
 )
 
 // volumeProgress prints the progress of an operation on volumes, with a line for each step. A terminal shows the bytes
@@ -231,7 +232,7 @@ func printLeftBehind(out io.Writer, s *api.VolumeOperationStatus) {
 // rounded returns a duration with as many digits as people care about.
 func rounded(d time.Duration) string {
 	if d >= time.Minute {
-		return d.Round(time.Second).String()
+		return span.Format(d.Round(time.Second))
 	}
 	return d.Round(10 * time.Millisecond).String()
 }

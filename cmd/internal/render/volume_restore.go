@@ -17,6 +17,7 @@ import (
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/internal/bytesize"
+	"orch/internal/span"
 )
 
 // RestorePlan returns the lines that say what a restore or a recovery does, and what it loses.
@@ -70,7 +71,7 @@ func RestoreLoss(v *api.RestoredVolume) string {
 		return "all data that " + v.Id + " has now"
 	}
 	lost := max(v.WrittenUntil.AsTime().Sub(v.Backup.TakenAt.AsTime()), 0).Round(time.Second)
-	return fmt.Sprintf("%s of writes: all since the backup, until %s", lost,
+	return fmt.Sprintf("%s of writes: all since the backup, until %s", span.Format(lost),
 		v.WrittenUntil.AsTime().Local().Format(time.DateTime))
 }
 

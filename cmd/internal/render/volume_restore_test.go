@@ -15,7 +15,7 @@ func TestRestorePlanSaysWhatIsLost(t *testing.T) {
 	b := &api.Backup{Subject: "shop/data", TakenAt: timestamppb.New(taken)}
 	until := timestamppb.New(taken.Add(95 * time.Minute))
 	for want, v := range map[string]*api.RestoredVolume{
-		"1h35m0s of writes":               {Id: "shop/data", Backup: b, WrittenUntil: until},
+		"1h35m of writes":                 {Id: "shop/data", Backup: b, WrittenUntil: until},
 		"all data that shop/copy has now": {Id: "shop/copy", Backup: b, WrittenUntil: until},
 		"nothing":                         {Id: "shop/copy", Backup: b},
 	} {

@@ -15,6 +15,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/status"
+	"orch/internal/span"
 )
 
 // WatchStack prints the progress of a stack until a release of it (0: the newest) has converged. It returns an error
@@ -79,7 +80,7 @@ func watchStack(
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded) && last != nil:
 		p.end(last, false)
-		text := failureText(last, fmt.Sprintf("orch: stack %s did not converge within %s:", stack, timeout))
+		text := failureText(last, fmt.Sprintf("orch: stack %s did not converge within %s:", stack, span.Format(timeout)))
 		if !p.Ephemeral {
 			text += "\n" + followText(last)
 		}
@@ -87,7 +88,7 @@ func watchStack(
 	case errors.Is(ctx.Err(), context.Canceled):
 		return interrupted(stack, cmp.Or(release, last.GetRelease()), p.Ephemeral)
 	case ctx.Err() != nil:
-		return fmt.Errorf("the cluster reported nothing about stack %s within %s", stack, timeout)
+		return fmt.Errorf("the cluster reported nothing about stack %s within %s", stack, span.Format(timeout))
 	}
 	return <-ended
 }

@@ -2,7 +2,6 @@ package web
 
 import (
 	"fmt"
-	"strings"
 
 	"orch/cmd/internal/render"
 	"orch/engine/api"
@@ -52,8 +51,7 @@ func openRolloutState(status *api.RolloutStatus) rolloutState {
 	names := versionNamesOf(r)
 	waits := ""
 	if status.WaitsFor != "" {
-		what, _, _ := strings.Cut(status.WaitsFor, ", after: ") // the reason has a line of its own
-		waits = asSentence("It " + what)
+		waits = asSentence(status.WaitsFor)
 	}
 	if op.GetKind() == api.OpPause && op.EndedAt == nil && op.Deadline != nil {
 		// A countdown would replace the buttons beside it every second.

@@ -220,9 +220,9 @@ func TestRolloutViewWhileRollingBack(t *testing.T) {
 		endedOp(&api.Op{Kind: api.OpBegin, Text: "rollback"}, true),
 		&api.Op{Kind: api.OpWaitHealthy, Slots: []string{"shop/web.1"}, BegunAt: timestamppb.Now()})
 	r.Phase, r.Reason, c.status.Signals = api.PhaseRollback, "too many errors", nil
-	c.status.WaitsFor = "waits for web.1, after: too many errors"
+	c.status.WaitsFor = "waiting for web.1"
 	c.expect(t, []string{
-		`badge warn">rolling back`, "notice warn", "Rolling back to web:1", "Too many errors.", "It waits for web.1.",
+		`badge warn">rolling back`, "notice warn", "Rolling back to web:1", "Too many errors.", "Waiting for web.1.",
 		"Give up and roll back", "step current", "Wait until web.1 is healthy", "Finish the rollback",
 	}, "Promote", "notice good")
 }

@@ -113,7 +113,7 @@ func (c *scalingCluster) has(t *testing.T, address string, texts ...string) {
 
 func TestServiceWithAutoscale(t *testing.T) {
 	c := newScalingCluster()
-	c.has(t, "/service/shop/web", "120 requests/s over 6", "!<b>120", "(right axis)", "0 to 20 tasks", `{"target":70}`,
+	c.has(t, "/service/shop/web", "120 requests/s over 6", "!<b>120", "(right axis)", "0 to 20 tasks", "target = 70",
 		"2 tasks</span><small>why <script>", "a release hasn't finished", "if it stays unused", "gnp = 7",
 		"1 → 3", "Policy wanted 3 tasks",
 		"200 requests/s over 6 seconds, 9 in flight, 4 queued, 50% total CPU over a minute, 1 task ready",

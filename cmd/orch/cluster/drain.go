@@ -16,6 +16,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/internal/span"
 )
 
 // drainOptions are the flags of `orch node drain`.
@@ -110,7 +111,7 @@ func waitDrained(cmd *cobra.Command, client clients.Cluster, node string, timeou
 	case cmd.Context().Err() != nil:
 		return cmd.Context().Err()
 	}
-	return cli.Exit(1, fmt.Sprintf("orch: node %s is not drained after %s: %s", node, timeout, text))
+	return cli.Exit(1, fmt.Sprintf("orch: node %s is not drained after %s: %s", node, span.Format(timeout), text))
 }
 
 // maxRemaining is how many remaining tasks are named.

@@ -16,6 +16,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/security/grants"
 	"orch/internal/bytesize"
+	"orch/internal/span"
 )
 
 // limitFlags are the flags of `orch operator limit`.
@@ -118,7 +119,7 @@ func describeLimits(a *api.Allowance) string {
 		all = append(all, cli.Counted(int(a.Stacks), "stack"))
 	}
 	if a.Ttl != nil {
-		all = append(all, "a ttl of at most "+a.Ttl.AsDuration().String())
+		all = append(all, "a ttl of at most "+span.Format(a.Ttl.AsDuration()))
 	}
 	if len(all) == 0 {
 		return "none"

@@ -22,6 +22,7 @@ import (
 	"orch/engine/security/confine"
 	"orch/engine/simulate"
 	"orch/engine/spec"
+	"orch/engine/state/phrase"
 	"orch/playbooks/eval"
 )
 
@@ -92,8 +93,8 @@ removed.`,
 				return &cli.ExitError{Code: 1}
 			}
 			if r := failingRollout(plan); r != nil && output != "json" {
-				return cli.Exit(1, fmt.Sprintf("orch: the rollout of %s would end as %s: %s",
-					r.Service, r.Outcome, r.Reason))
+				return cli.Exit(1, fmt.Sprintf("orch: in the simulation, the rollout of %s %s: %s",
+					r.Service, phrase.Outcome(r.Outcome), r.Reason))
 			} else if r != nil {
 				return &cli.ExitError{Code: 1}
 			}

@@ -15,6 +15,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/internal/span"
 )
 
 func jobCommand() *cobra.Command {
@@ -142,7 +143,7 @@ func whyText(r *api.JobRun) string {
 		all = append(all, "due at "+render.ClockTime(r.DueAt))
 	}
 	if late := api.Late(r); late > 0 {
-		all = append(all, fmt.Sprintf("started %s late", late))
+		all = append(all, fmt.Sprintf("started %s late", span.Format(late)))
 	}
 	if r.Reason != "" {
 		all = append(all, r.Reason)

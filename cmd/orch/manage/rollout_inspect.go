@@ -14,6 +14,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/internal/span"
 )
 
 func rolloutInspect() *cobra.Command {
@@ -51,10 +52,10 @@ func printRollout(out io.Writer, s *api.RolloutStatus) error {
 		}
 		at := op.BegunAt.AsTime().Local().Format("15:04:05.000")
 		ops.Row(fmt.Sprint(op.Seq), render.OpMark(op), render.OpText(op), at, render.OpDuration(op),
-			render.OpResult(op), by)
+			render.OpResult(s.Rollout, op), by)
 		for i, x := range op.Samples {
 			result := map[bool]string{true: "good", false: "bad"}[x.Ok]
-			ops.Row("", "", fmt.Sprintf("  sample %d: %s", i+1, result), "", "", x.Reason, "")
+			ops.Row("", "", fmt.Sprintf("  sample %d: %s", i+1, result), "", "", render.ResultText(op, x.Reason), "")
 		}
 	}
 	if err := ops.Flush(); err != nil {
@@ -77,14 +78,14 @@ func printPolicy(out io.Writer, s *api.RolloutStatus) error {
 	row("started", "%s (%s ago)", render.ClockTime(r.CreatedAt), cli.Ago(r.CreatedAt))
 	row("strategy", "%s", cmp.Or(p.GetStrategy(), rollout.Library))
 	if p.GetParamsJson() != "" {
-		row("params", "%s", p.ParamsJson)
+		row("params", "%s", render.Params(p.ParamsJson))
 	} else {
 		row("params", "parallelism %s, delay %s, order %s, monitor %s, max_failure_ratio %g, on_failure %s",
-			cmp.Or(p.GetParallelism(), "1"), p.GetDelay().AsDuration(), p.GetOrder(), p.GetMonitor().AsDuration(),
-			p.GetMaxFailureRatio(), p.GetOnFailure())
+			cmp.Or(p.GetParallelism(), "1"), span.Format(p.GetDelay().AsDuration()), p.GetOrder(),
+			span.Format(p.GetMonitor().AsDuration()), p.GetMaxFailureRatio(), p.GetOnFailure())
 	}
 	row("bounds", "min_available %s, max_surge %s, deadline %s", cmp.Or(p.GetMinAvailable(), "all but a batch"),
-		cmp.Or(p.GetMaxSurge(), "100%"), cmp.Or(render.ClockTime(r.Deadline), "none now"))
+		cmp.Or(p.GetMaxSurge(), "100%"), cmp.Or(render.ClockTime(r.Deadline), "none"))
 	if len(p.GetBefore())+len(p.GetAfter()) > 0 {
 		row("jobs", "before: %s; after: %s", cmp.Or(strings.Join(p.Before, ", "), "none"),
 			cmp.Or(strings.Join(p.After, ", "), "none"))

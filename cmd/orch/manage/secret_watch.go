@@ -16,6 +16,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/internal/span"
 )
 
 func secretWatch() *cobra.Command {
@@ -125,7 +126,7 @@ func (f *rotationFollower) await(deadline time.Time, seen error, is func(*api.Se
 	case connect.CodeOf(err) == connect.CodeNotFound:
 		return err
 	case errors.Is(err, render.ErrNotYet) && seen == nil:
-		return fmt.Errorf("no progress within %s: the %s", f.timeout, continues)
+		return fmt.Errorf("no progress within %s: the %s", span.Format(f.timeout), continues)
 	case err != nil:
 		fmt.Fprintf(f.ErrOrStderr(), "The %s.\n", continues)
 		return cmp.Or(seen, err)

@@ -29,7 +29,7 @@ func TestPrintScaling(t *testing.T) {
 	require.NoError(t, printScaling(&out, "shop/web", r, now))
 	require.Equal(t, `service  shop/web
 bounds   0 to 20 tasks
-policy   a.star:f with {"n":1}
+policy   a.star:f with n = 1
 count    3, 2 ready
 load     0.0 requests/s, 0 in flight, 0 in the queue, 0.00 CPUs
 wish     1 task: quiet

@@ -9,6 +9,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // reloadWithin is how long a task may take to reload its files and be ready with them.
@@ -67,7 +68,7 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 		r.next = behind[:min(len(behind), max(size, 1))]
 	}
 	if r.Waits == "" && len(r.next) > 0 {
-		r.Waits = fmt.Sprintf("waits until %s has reloaded its files", r.next[0].Id)
+		r.Waits = fmt.Sprintf("waiting until %s has reloaded its files", r.next[0].Id)
 	}
 	return r
 }
@@ -76,7 +77,7 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 func (r *Reload) await(t *api.Task, proven bool, monitor time.Duration, now time.Time) {
 	st, deadline := t.Status, t.Revision.Since.AsTime().Add(reloadWithin)
 	wait := func(until time.Time, what string) {
-		r.Waits = cmp.Or(r.Waits, "waits until "+t.Id+" "+what)
+		r.Waits = cmp.Or(r.Waits, "waiting until "+t.Id+" "+what)
 		if r.Wake.IsZero() || until.Before(r.Wake) {
 			r.Wake = until
 		}
@@ -97,7 +98,7 @@ func (r *Reload) await(t *api.Task, proven bool, monitor time.Duration, now time
 	default:
 		since := slices.MaxFunc([]time.Time{st.RevisionSince.AsTime(), st.ReadySince.AsTime()}, time.Time.Compare)
 		if until := since.Add(monitor); now.Before(until) {
-			wait(until, fmt.Sprintf("has been ready for %s with its new files", monitor))
+			wait(until, fmt.Sprintf("has been ready for %s with its new files", span.Format(monitor)))
 		}
 	}
 }

@@ -6,19 +6,25 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
-// Text returns an op in a few words: "replace web.1 web.2, start-first".
-func Text(op *api.Op) string { return op.Kind + afterKind(op) }
+// Label returns an op in a few words: "replace web.1 web.2, start-first".
+func Label(op *api.Op) string { return op.Kind + afterKind(op, span.Format) }
 
-// Details returns what Text says about an op besides its kind: "web.1 web.2, start-first".
-func Details(op *api.Op) string { return strings.TrimLeft(afterKind(op), ",: ") }
+// Text is Label with durations in Go's form: "pause 1m0s". It must not change, as users' tests compare it (op.text),
+// and traces have it as the name of a span.
+func Text(op *api.Op) string { return op.Kind + afterKind(op, time.Duration.String) }
 
-func afterKind(op *api.Op) string {
+// Details returns what Label says about an op besides its kind: "web.1 web.2, start-first".
+func Details(op *api.Op) string { return strings.TrimLeft(afterKind(op, span.Format), ",: ") }
+
+func afterKind(op *api.Op, format func(time.Duration) string) string {
 	var out strings.Builder
 	words := func(more ...string) {
 		for _, w := range more {
@@ -53,19 +59,19 @@ func afterKind(op *api.Op) string {
 			words(shorts(op.Slots)...)
 		}
 		if d := op.Duration.AsDuration(); d > 0 {
-			words("for", d.String())
+			words("for", format(d))
 		}
 		words(duringText(op))
 		if op.Timeout != nil {
-			words("within", op.Timeout.AsDuration().String())
+			words("within", format(op.Timeout.AsDuration()))
 		}
 		return out.String()
 	case api.OpPause:
-		words(op.Duration.AsDuration().String(), duringText(op))
+		words(format(op.Duration.AsDuration()), duringText(op))
 	case api.OpCheck, api.OpAnalyze:
 		words(ProbeText(op.Probe))
 		if op.Kind == api.OpAnalyze {
-			words(fmt.Sprintf("%d times, %s apart", op.Count, op.Interval.AsDuration()))
+			words(fmt.Sprintf("%d times, %s apart", op.Count, format(op.Interval.AsDuration())))
 		}
 	case api.OpSnapshot:
 		if words(op.Text); op.Order == api.OrderStopFirst {

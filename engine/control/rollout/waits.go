@@ -13,7 +13,7 @@ import (
 	"orch/engine/control/snapshot"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // Waits returns what a rollout waits for, since when, and until when at most (nil: no limit), or ""
@@ -26,10 +26,10 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	stack, name := spec.SplitServiceID(r.ServiceId)
 	if held(v, r) {
 		rel := v.Release(stack, r.Release)
-		return "waits for its turn in release " + fmt.Sprint(rel.GetNumber()) + Before(rel, name), r.CreatedAt, nil
+		return "waiting for its turn in release " + fmt.Sprint(rel.GetNumber()) + Before(rel, name), r.CreatedAt, nil
 	}
 	if len(r.Journal) == 0 {
-		return "starts", r.CreatedAt, nil
+		return "starting the rollout", r.CreatedAt, nil
 	}
 	op := r.Journal[len(r.Journal)-1]
 	since, until = op.BegunAt, op.Deadline
@@ -37,25 +37,25 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	s.load()
 	switch {
 	case r.Phase == api.PhaseRollback && len(snapshot.Rewinding(v, stack)) > 0:
-		what = "waits until the tasks that write have stopped, and the data has gone back to its snapshot"
+		what = "stopping the tasks that write, and restoring the snapshot of their data"
 	case op.EndedAt != nil:
-		what, since, until = "waits for its strategy's next op", op.EndedAt, nil
+		what, since, until = "starting the next step", op.EndedAt, nil
 		if r.Phase == api.PhaseRollback {
-			what = "is rolled back"
+			what = "restoring the previous version"
 		}
 	case op.Kind == api.OpBegin:
-		what = "waits for its slots to be created"
+		what = "preparing the first step"
 	case op.Kind == api.OpSurge:
-		what = "waits until tasks that go make room for " + op.Group
+		what = "waiting for old tasks to stop and make room for " + op.Group
 	case op.Kind == api.OpPause:
-		what = fmt.Sprintf("pauses for %s", max(0, s.due(op, op.BegunAt.AsTime()).Sub(now)).Round(time.Second))
+		what = "pausing for " + span.Format(max(0, s.due(op, op.BegunAt.AsTime()).Sub(now)).Round(time.Second))
 		if op.During != "" {
-			what += fmt.Sprintf(" (%s %s)", op.Duration.AsDuration(), duringText(op))
+			what += fmt.Sprintf(" (%s %s)", span.Format(op.Duration.AsDuration()), duringText(op))
 		}
 	case op.Kind == api.OpWaitHealthy:
-		what = "waits until " + names(op.Slots) + " healthy"
+		what = "waiting for " + names(op.Slots) + " to become healthy"
 		if d := op.Duration.AsDuration(); d > 0 {
-			what += fmt.Sprintf(" for %s", d)
+			what = "waiting for " + names(op.Slots) + " to stay healthy for " + span.Format(d)
 		}
 		if op.During != "" {
 			what += " " + duringText(op)
@@ -69,23 +69,20 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 			}
 		}
 	case op.Kind == api.OpWaitSignal:
-		what = "waits for an operator: " + SignalCommand(r.ServiceId, op.Text)
+		what = "waiting for an operator: " + SignalCommand(r.ServiceId, op.Text)
 	case op.Kind == api.OpCheck:
-		what = "waits for " + ProbeText(op.Probe)
+		what = "checking " + ProbeText(op.Probe)
 	case op.Kind == api.OpAnalyze:
-		what = fmt.Sprintf("watches %s: %d of %d samples", ProbeText(op.Probe), len(op.Samples), op.Count)
+		what = fmt.Sprintf("analyzing %s: %d of %d samples", ProbeText(op.Probe), len(op.Samples), op.Count)
 	case op.Kind == api.OpSnapshot:
-		what = "waits for the snapshot of " + op.Text
+		what = "waiting for the snapshot of " + op.Text
 	case op.Kind == api.OpRun:
-		what = fmt.Sprintf("waits until job %q is done", op.Text)
+		what = fmt.Sprintf("waiting until job %q is done", op.Text)
 	default:
-		what = Text(op)
+		what = Label(op)
 	}
 	if until == nil && r.Deadline != nil {
 		until = r.Deadline
-	}
-	if reason := phrase.Reason(r); r.Phase == api.PhaseRollback && reason != "" {
-		what += ", after: " + reason
 	}
 	return what, since, until
 }
@@ -111,15 +108,15 @@ func Before(rel *api.Release, service string) string {
 	if len(open) == 0 {
 		return ""
 	}
-	return ": after " + strings.Join(open, ", ")
+	return ", after " + strings.Join(open, ", ")
 }
 
 func names(slots []string) string {
 	switch len(slots) {
 	case 1:
-		return Short(slots[0]) + " is"
+		return Short(slots[0])
 	case 2:
-		return Short(slots[0]) + " and " + Short(slots[1]) + " are"
+		return Short(slots[0]) + " and " + Short(slots[1])
 	}
-	return fmt.Sprintf("%d slots are", len(slots))
+	return fmt.Sprintf("%d tasks", len(slots))
 }

@@ -59,7 +59,7 @@ func (s *summary) near() (hosts map[string]bool, waits string) {
 	id := spec.ServiceID(s.svc.Stack, name)
 	hosts = reconcile.Hosts(s.view, id)
 	if other := s.view.Service(id); len(hosts) == 0 && state.Replicas(other) > 0 && !other.Removed {
-		waits = fmt.Sprintf("waits until %s has a task", name)
+		waits = fmt.Sprintf("waiting until %s has a task", name)
 	}
 	return hosts, waits
 }
@@ -170,11 +170,13 @@ func (s *summary) restarts(tasks []*api.Task) {
 	}
 }
 
-// handsOver records that a task of an older version runs until its successor is in rotation.
+// handsOver records that a task of an older version runs until its successor is in rotation, or is stopping.
 func (s *summary) handsOver(slot *api.Slot, tasks []*api.Task) {
 	for _, t := range tasks {
 		if s.hands == "" && t.Version != slot.Version && state.Wanted(t) {
-			s.hands = fmt.Sprintf("%s stops once every node sends what is new to its successor", t.Id)
+			s.hands = fmt.Sprintf("%s will stop once all nodes route new traffic to its replacement", t.Id)
+		} else if s.hands == "" && t.Version != slot.Version && state.Live(t) {
+			s.hands = fmt.Sprintf("waiting for the old task %s to stop", t.Id)
 		}
 	}
 }

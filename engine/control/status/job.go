@@ -11,6 +11,7 @@ import (
 	"orch/engine/control/reconcile"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // Job returns the status of a job, without the list of its runs.
@@ -63,7 +64,7 @@ func waits(v state.View, job *api.Service) string {
 
 func lateText(run *api.JobRun) string {
 	if late := api.Late(run); late > 0 {
-		return fmt.Sprintf("run %d started %s late", run.Number, late)
+		return fmt.Sprintf("run %d started %s late", run.Number, span.Format(late))
 	}
 	return ""
 }

@@ -70,7 +70,7 @@ func signals(r *api.Rollout) []*api.Signal {
 	can := func(name, text string) { all = append(all, &api.Signal{Name: name, Text: text}) }
 	if n := len(r.Journal); r.Outcome == "" && n > 0 && r.Journal[n-1].EndedAt == nil &&
 		r.Journal[n-1].Kind == api.OpWaitSignal {
-		can(r.Journal[n-1].Text, "what the strategy waits for")
+		can(r.Journal[n-1].Text, "let the strategy continue")
 	}
 	halted := state.Halted(r)
 	switch {

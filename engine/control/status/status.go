@@ -153,9 +153,9 @@ func (s *summary) judge() {
 	stack := s.view.Stack(s.svc.Stack)
 	switch {
 	case s.svc.Removed || stack.GetStopped():
-		s.State, s.Converged, s.Reason = "stopping", false, fmt.Sprintf("waits for %d tasks to stop", s.live)
+		s.State, s.Converged, s.Reason = "stopping", false, fmt.Sprintf("waiting for %d tasks to stop", s.live)
 		if s.live == 1 {
-			s.Reason = "waits for 1 task to stop"
+			s.Reason = "waiting for 1 task to stop"
 		}
 		if s.blocked != "" {
 			s.Reason += ": " + s.blocked
@@ -219,7 +219,7 @@ func (s *summary) judge() {
 	case s.looping != "":
 		s.State, s.Failed, s.Reason, s.Since = "failing", true, s.looping, cmp.Or(s.loopingSince, s.Since)
 	case s.settled+s.completed == want:
-		s.State, s.Reason = "stopping", "tasks that are no longer wanted stop"
+		s.State, s.Reason = "stopping", "waiting for surplus tasks to stop"
 	case s.isRising():
 		s.State = api.ServiceScaling
 	case s.Ready > 0 && s.Ready < s.Want:
@@ -324,17 +324,17 @@ func Reason(t *api.Task) string {
 	}
 	switch st.GetState() {
 	case api.TaskState_TASK_STATE_PENDING:
-		return "waits for a node"
+		return "waiting for a node"
 	case api.TaskState_TASK_STATE_ASSIGNED:
-		return "waits for its node to accept it"
+		return "waiting for its node to accept it"
 	case api.TaskState_TASK_STATE_PREPARING:
-		return "is being prepared"
+		return "being prepared"
 	case api.TaskState_TASK_STATE_STARTING:
-		return "waits for its first good health check"
+		return "waiting for its first good health check"
 	case api.TaskState_TASK_STATE_RUNNING:
-		return "is not ready"
+		return "not ready"
 	case api.TaskState_TASK_STATE_STOPPING:
-		return "is being stopped"
+		return "being stopped"
 	}
 	return ""
 }

@@ -44,18 +44,18 @@ func TestStatusOfOneService(t *testing.T) {
 		"pulling": {func(w *simulate.World) {
 			w.Hold("app/web", api.TaskState_TASK_STATE_STARTING)
 			run(w, time.Second)
-		}, told{"waiting", false, false, "is being prepared"}},
+		}, told{"waiting", false, false, "being prepared"}},
 		"starting": {func(w *simulate.World) {
 			w.Hold("app/web", api.TaskState_TASK_STATE_RUNNING)
 			run(w, time.Second)
-		}, told{"starting", false, false, "waits for its first good health check"}},
+		}, told{"starting", false, false, "waiting for its first good health check"}},
 		"scaled up": {func(w *simulate.World) {
 			run(w, time.Minute)
 			w.Hold("app/web", api.TaskState_TASK_STATE_RUNNING)
 			_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{web(3)}}, "scale")
 			ok(err)
 			run(w, time.Second)
-		}, told{"scaling", false, false, "waits for its first good health check"}},
+		}, told{"scaling", false, false, "waiting for its first good health check"}},
 		"crash loop": {func(w *simulate.World) {
 			w.Break("v1", "it broke", -1, -1)
 			run(w, time.Minute)
@@ -65,7 +65,7 @@ func TestStatusOfOneService(t *testing.T) {
 			w.Hold("app/web", api.TaskState_TASK_STATE_STOPPED)
 			ok(w.SetStack("app", "stop"))
 			run(w, time.Second)
-		}, told{"stopping", false, false, "waits for 2 tasks to stop"}},
+		}, told{"stopping", false, false, "waiting for 2 tasks to stop"}},
 		"stopped": {func(w *simulate.World) {
 			run(w, time.Second)
 			ok(w.SetStack("app", "stop"))
@@ -79,7 +79,7 @@ func TestStatusOfOneService(t *testing.T) {
 			_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{s}}, "run")
 			ok(err)
 			run(w, time.Second)
-		}, told{"updating", false, false, "pauses for 59s"}},
+		}, told{"updating", false, false, "pausing for 59s"}},
 	} {
 		w := simtest.New()
 		ok(w.NodeUp(&api.Node{Id: "a"}))

@@ -18,6 +18,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // Describe returns the events that a row's change means to an operator.
@@ -280,7 +281,7 @@ func runEvent(run *api.JobRun) (kind, message string) {
 			message += ", by " + run.By
 		}
 		if late := api.Late(run); late > 0 {
-			message += fmt.Sprintf(", %s late", late)
+			message += fmt.Sprintf(", %s late", span.Format(late))
 		}
 		return "job.started", message
 	}

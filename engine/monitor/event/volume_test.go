@@ -57,7 +57,7 @@ func TestEventsOfVolumes(t *testing.T) {
 			Id: "a", Kind: api.OperationMove, By: "ann", Rows: []string{rows[0].Key(), rows[1].Key()},
 		}
 	})
-	change(2, "volume.move_waiting .*1m0s", waits(time.Minute))
+	change(2, "volume.move_waiting .*1m", waits(time.Minute))
 	change(2, "$", waits(time.Hour))
 	change(2, "$", func(v *api.Volume) { v.Operation.Wait, v.Operation.Step = nil, api.VolumeStop })
 	change(2, "volume.move_committed .* n2$", func(v *api.Volume) {

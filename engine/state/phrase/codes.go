@@ -26,20 +26,20 @@ func And(list, next *api.Phrase) *api.Phrase {
 var (
 	Draining    = with0("draining", "draining: no new connections, finishing in-flight ones")
 	NetworkFull = with2[string, string]("network_full", "network %q has no free address left in %s")
-	VolumeInUse = with2[string, string]("volume_in_use", "waits until %s has stopped using its volume %q")
+	VolumeInUse = with2[string, string]("volume_in_use", "waiting until %s has stopped using its volume %q")
 
-	RestartsSoon  = with0("restarts_soon", "restarts in a moment")
-	RestartsAfter = with1[uint32]("restarts_after_failures", "restarts after %s failures in a row")
+	RestartsSoon  = with0("restarts_soon", "restarting in a moment")
+	RestartsAfter = with1[uint32]("restarts_after_failures", "restarting after %s failures in a row")
 	AfterFailure  = with2[string, *api.Phrase]("after_failure", "%s; %s")
 	MoreInLogs    = with2[string, *api.Phrase]("more_in_logs_of", "%[2]s; more: orch logs %[1]s")
 
-	AwaitsTurn      = with1[uint64]("awaits_turn_in_release", "waits for its turn in release %s")
-	AwaitsTurnAfter = with2[uint64, string]("awaits_turn_after", "waits for its turn in release %s, after %s")
+	AwaitsTurn      = with1[uint64]("awaits_turn_in_release", "waiting for its turn in release %s")
+	AwaitsTurnAfter = with2[uint64, string]("awaits_turn_after", "waiting for its turn in release %s, after %s")
 	TurnSkipped     = with2[uint64, *api.Phrase]("skipped_in_release", "release %s skipped it: %s")
 	TurnMissed      = with2[uint64, string]("release_ended_before_turn", "release %s ended (%s) before its turn")
 
-	AwaitsAnchorTask = with1[string]("awaits_task_of", "waits until %s has a task")
-	AwaitsAnchorNode = with1[string]("awaits_node_of", "waits until %s has a node")
+	AwaitsAnchorTask = with1[string]("awaits_task_of", "waiting until %s has a task")
+	AwaitsAnchorNode = with1[string]("awaits_node_of", "waiting until %s has a node")
 	StaysWithVolume  = with2[string, *api.Phrase]("stays_with_volume", "%[2]s, but its volume %[1]q is here")
 	AwaitsNode       = with1[string]("awaits_node", "node %q is down")
 	AwaitsVolumeNode = with2[string, string]("awaits_node_of_volume", "node %q, which holds its volume %q, is down")
@@ -47,14 +47,14 @@ var (
 	StopsLater         = with0("stops_later", "it stops once the service's other tasks are ready again")
 	LeavesLater        = with0("leaves_later", "it moves once the service's other tasks are ready again")
 	MinAvailable       = with2[string, *api.Phrase]("min_available", "%[2]s (min_available is %[1]s)")
-	MaxSurge           = with1[string]("max_surge", "its successor waits: max_surge is %s")
-	SuccessorWaits     = with1[*api.Phrase]("successor_waits", "its successor %s")
+	MaxSurge           = with1[string]("max_surge", "its replacement has to wait: max_surge is %s")
+	SuccessorWaits     = with1[*api.Phrase]("successor_waits", "its replacement can't start yet: %s")
 	WouldNotStartAgain = with0("would_not_start_again", "it would not be started again")
 )
 
 // What a task's dependency lacks.
 var (
-	AwaitsDependency = with3[string, string, *api.Phrase]("awaits_dependency", "waits until %s is %s: %s")
+	AwaitsDependency = with3[string, string, *api.Phrase]("awaits_dependency", "waiting until %s is %s: %s")
 	Overdue          = with2[time.Duration, *api.Phrase]("overdue", "%[2]s (longer than its timeout of %[1]s)")
 
 	DependencyMissing   = with0("dependency_missing", "it doesn't exist")
@@ -62,7 +62,7 @@ var (
 	DependencyAsleep    = with0("dependency_asleep", "it is asleep")
 	DependencyWakes     = with2[string, *api.Phrase]("dependency_wakes", "%s, which it needs, has to wake: %s")
 	DependencyHasNoTask = with0("dependency_has_no_task", "it has no task yet")
-	DependencyPartly    = with3[int, int, *api.Phrase]("dependency_partly_met", "%s of %s are, %s")
+	DependencyPartly    = with3[int, int, *api.Phrase]("dependency_partly_met", "%s of %s so far, %s")
 
 	JobNotRun    = with0("job_not_run", "it hasn't run yet")
 	JobFailed    = with0("job_failed", "it failed")
@@ -70,7 +70,7 @@ var (
 	JobRunning   = with0("job_running", "it is running")
 
 	SlotFailed    = with1[string]("slot_failed", "%s failed")
-	SlotWaits     = with1[string]("slot_waits", "%s waits")
+	SlotWaits     = with1[string]("slot_waits", "%s is waiting")
 	SlotPlacing   = with1[string]("slot_being_placed", "%s is being placed")
 	SlotPreparing = with1[string]("slot_being_prepared", "%s is being prepared")
 	SlotStarting  = with1[string]("slot_starting", "%s is starting")
@@ -86,7 +86,7 @@ var (
 	NeverPlaced     = with0("superseded_before_placement", "superseded before it had a node")
 	NeverNeeded     = with0("superseded_before_use", "superseded before it was needed")
 	ReplacedBy      = with1[string]("replaced_by", "replaced by %s")
-	MakesRoom       = with0("makes_room", "makes room for the next version")
+	MakesRoom       = with0("makes_room", "making room for the next version")
 	ServesAgain     = with1[string]("predecessor_serves_again", "%s is serving again")
 	RunsOn          = with1[string]("predecessor_runs_on", "%s keeps running")
 	RunEnded        = with0("run_ended", "its run has ended")
@@ -119,7 +119,7 @@ var (
 	StartedTooLate    = with1[time.Duration]("starting_deadline_missed", "it could not start within %s")
 	AttemptFailed     = with0("attempt_failed", "1 attempt failed")
 	AttemptsFailed    = with1[int]("attempts_failed", "%s attempts failed")
-	ReleaseRolledBack = with1[uint64]("release_rolled_back", "release %s is rolled back")
+	ReleaseRolledBack = with1[uint64]("release_rolled_back", "release %s was rolled back")
 	AsBeforeRelease   = with1[uint64]("as_before_release", "as before release %s")
 )
 
@@ -130,7 +130,7 @@ var (
 	NeverStarted      = with1[uint64]("never_started", "it never started: release %s failed")
 	PausedBy          = with1[string]("paused_by", "paused by %s")
 	AbortedBy         = with1[string]("aborted_by", "aborted by %s")
-	RolloutRolledBack = with0("rollout_rolled_back", "the rollout is rolled back")
+	RolloutRolledBack = with0("rollout_rolled_back", "interrupted by the rollback")
 	RollbackFailed    = with1[*api.Phrase]("rollback_failed", "the rollback failed too: %s")
 	TooManyOps        = with1[int]("too_many_ops",
 		"the strategy took more than %s ops; is there a loop that never ends?")

@@ -45,7 +45,7 @@ var (
 	Recoverable = with2[string, *api.Phrase]("awaits_recoverable_volume",
 		"%[2]s; if the data is gone for good, `orch volume recover %[1]s` brings it back from its backup")
 	AwaitsVolumeOperation = with1[string]("awaits_volume_operation",
-		"waits until the move, import, restore or backup of volume %q has ended")
+		"waiting until the move, import, restore or backup of volume %q has ended")
 )
 
 // IsAboutData reports whether a phrase is one of the waits above.

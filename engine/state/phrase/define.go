@@ -13,6 +13,7 @@ type wording struct {
 	// arguments, followed by the parts in words.
 	formats     []string
 	args, parts int
+	durations   uint8 // a bit for each argument that is one
 }
 
 // wordings has all codes. It doesn't change once the package is initialized. Growing it would allocate twice as much
@@ -61,6 +62,9 @@ func define(code string, formats []string, operands ...any) {
 		case w.parts > 0:
 			panic("phrase: code " + code + " has an argument after a phrase")
 		default:
+			if _, ok := o.(time.Duration); ok {
+				w.durations |= 1 << w.args
+			}
 			w.args++
 		}
 	}

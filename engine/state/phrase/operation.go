@@ -8,7 +8,7 @@ import (
 
 // What operations on volumes mean for tasks.
 var (
-	AwaitsCommit = with2[string, string]("awaits_commit_of_volume", "waits for the %s of volume %q")
+	AwaitsCommit = with2[string, string]("awaits_commit_of_volume", "waiting for the %s of volume %q")
 	StopsForCopy = with2[string, string]("stops_for_volume_operation", "stopped for the %s of volume %q")
 	NotNeeded    = with0("volume_operation_ended", "the operation that it was prepared for has ended")
 	DataReplaced = with1[string]("volume_replaced", "the data of volume %q has moved or was replaced")
@@ -24,8 +24,9 @@ var (
 			"copying in case the load drops; %s")
 	AllowLongerStop = with3[string, string, time.Duration]("allow_longer_stop",
 		"to accept that, run `orch volume move %s %s --max-stop %s`")
-	AwaitsJob      = with1[string]("awaits_job_on_volume", "waits until job task %s has ended")
-	AwaitsLostTask = with1[string]("awaits_lost_task", "waits until %s, which was lost with its node, can't be running")
+	AwaitsJob      = with1[string]("awaits_job_on_volume", "waiting until job task %s has ended")
+	AwaitsLostTask = with1[string]("awaits_lost_task",
+		"waiting until %s, which was lost with its node, can't be running")
 )
 
 // Why an operation on volumes has failed.

@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"orch/engine/api"
+	"orch/internal/span"
 )
 
 // quoted is the code of a text that is shown as it is.
@@ -87,7 +89,12 @@ func text(p *api.Phrase, plural bool) string {
 		return unknownText(p)
 	}
 	operands := make([]any, 0, w.args+w.parts)
-	for _, arg := range p.Args {
+	for i, arg := range p.Args {
+		if w.durations&(1<<i) != 0 { // rows keep Go's form, so that Same holds across versions
+			if d, err := time.ParseDuration(arg); err == nil {
+				arg = span.Format(d)
+			}
+		}
 		operands = append(operands, arg)
 	}
 	for _, part := range p.Parts {

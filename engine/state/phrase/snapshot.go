@@ -7,8 +7,8 @@ var (
 	TrashSnapshot = with1[uint64]("trash_snapshot", "snapshot from before release %s")
 	TrashRewound  = with1[uint64]("trash_replaced_by_snapshot", "replaced by its snapshot from before release %s")
 
-	AwaitsSnapshot = with1[string]("awaits_snapshot", "waits for the snapshot of volume %q")
-	AwaitsOutgoing = with1[string]("awaits_outgoing_task", "waits until %s has ended, as the data goes back")
+	AwaitsSnapshot = with1[string]("awaits_snapshot", "waiting for the snapshot of volume %q")
+	AwaitsOutgoing = with1[string]("awaits_outgoing_task", "waiting until %s has ended, to restore the snapshot")
 	DataGoesBack   = with0("data_goes_back", "the data goes back to its snapshot")
 
 	SnapshotFailed   = with2[string, *api.Phrase]("snapshot_failed", "cannot take a snapshot of volume %q: %s")

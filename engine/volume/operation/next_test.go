@@ -33,7 +33,7 @@ func TestMove(t *testing.T) {
 	c.expectTasks("db.1#1 on n1 stops", "db.1#2 on n2 held")
 	c.until(api.VolumeLastPass)
 	if s := status.Stack(c.view(), "shop", c.Now); s.Converged ||
-		s.Services[0].Reason != `waits for the move of volume "shop/data"` {
+		s.Services[0].Reason != `waiting for the move of volume "shop/data"` {
 		t.Errorf("while it is stopped, the stack is %v", s)
 	}
 	c.Now = c.Now.Add(time.Second)
@@ -331,7 +331,7 @@ func TestJobs(t *testing.T) {
 		c.work(pass(time.Second))
 		c.lead()
 	}
-	if why := phrase.Reason(c.op().Wait); why != "waits until job task shop/dump.1#1 has ended" {
+	if why := phrase.Reason(c.op().Wait); why != "waiting until job task shop/dump.1#1 has ended" {
 		t.Fatalf("the operation is %v", c.op())
 	}
 	c.report("dump.1#1", api.TaskState_TASK_STATE_COMPLETE)

@@ -1,0 +1,30 @@
+package render
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"orch/engine/api"
+)
+
+func TestPlansShowNoJSON(t *testing.T) {
+	for _, c := range []struct{ path, value, want string }{
+		{"task.stop_grace", `"300s"`, `task.stop_grace: "5m"`},
+		{"task.env[a.stop_grace]", `"300s"`, `task.env[a.stop_grace]: "300s"`},
+		{"task.env[A]", `"{\"a\":1}\n\u001b"`, `task.env[A]: "{\"a\":1}\n\x1b"`},
+		{"task.health", `{"command":["a","b"],"startPeriod":"120s"}`,
+			`task.health: command = ["a", "b"], start_period = "2m"`},
+		{"task", `{"env":{"stopGrace":"60s"}}`, `task: env = (stopGrace = "60s")`},
+		{"update.params_json", `{"bake":"60s","n":9007199254740993}`,
+			`update.params: bake = "60s", n = 9007199254740993`},
+		{"update", `{"paramsJson":"{\"a\":null}"}`, `update: params = (a = None)`},
+		{"of.a.newer.engine", `{"a":true}`, `of.a.newer.engine: a = true`},
+		{"replicas", `3 or so`, `replicas: 3 or so`},
+	} {
+		change := &api.Change{Kind: api.KindService, Fields: []*api.FieldChange{{Path: c.path, New: c.value}}}
+		f := ChangedFields(change)[0]
+		assert.Equal(t, c.want, f.Path+": "+f.New)
+		assert.Empty(t, f.Old)
+	}
+}
