@@ -26,3 +26,11 @@ func TestSizes(t *testing.T) {
 		}
 	}
 }
+
+func TestProgress(t *testing.T) {
+	for want, n := range map[string][2]int64{"25% of 2 KiB": {512, 2048}, "100% of 1 B": {2, 1}, "0% of 0 B": {}} {
+		if got := bytesize.Progress(n[0], n[1]); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

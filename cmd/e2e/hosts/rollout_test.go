@@ -91,7 +91,7 @@ stack("rolled", services = [service("web", image = %q, replicas = 6, stop_grace 
 		}
 		return true
 	})
-	if strings.Contains(said.String(), "rolled_back") {
+	if strings.Contains(said.String(), "rolled back") {
 		w.Errorf("it was taken back in between:\n%s", said.String())
 	}
 	w.Remove("rolled")

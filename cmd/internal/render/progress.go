@@ -143,10 +143,13 @@ func (p *Progress) paint(s *api.StackStatus) {
 	p.Block(head + term.Fold(rows, room))
 }
 
-// stateText returns the state of a service in words. A job's run counts as running before its task has started.
+// stateText returns the state of a service in words.
 func stateText(s *api.ServiceStatus) string {
-	if s.Mode == api.ModeJob && s.State == api.ServiceRunning && s.Running == 1 && s.Reason != "" {
-		return api.ServiceWaiting
+	switch isJob := s.Mode == api.ModeJob; {
+	case isJob && s.State == api.ServiceRunning && s.Running == 1 && s.Reason != "":
+		return api.ServiceWaiting // a run counts as running before its task has started
+	case !isJob && s.Want > 0 && s.Updated == s.Want && s.State == api.ServiceStarting:
+		return "finishing" // only old tasks have yet to stop
 	}
 	return inWords(s.State)
 }

@@ -85,6 +85,8 @@ func (l *serviceLines) next(svc *api.ServiceStatus, why string, final, once bool
 	switch {
 	case line == l.line:
 		return ""
+	case svc.Mode == api.ModeJob && svc.State == api.ServiceWaiting && svc.Ready == svc.Want && why == "":
+		return "" // its run is about to end, or the next one to start
 	case final:
 	case once && l.seen[l.gist], state == l.state && now.Sub(l.at) < reasonInterval:
 		return ""

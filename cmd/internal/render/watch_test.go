@@ -1,9 +1,12 @@
 package render
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
 )
@@ -17,4 +20,32 @@ func TestRolledBackListsOnlyWhatIsMissing(t *testing.T) {
 		}}
 	require.Equal(t, "orch: release 2 of stack s was rolled back: web: it crashed\n"+
 		"  migrate: 0 of 1 ready\n  web: 1 of 2 ready", failureText(s, ""))
+}
+
+func TestProgressSaysWhatIsGoingOn(t *testing.T) {
+	s := &api.StackStatus{Services: []*api.ServiceStatus{
+		{Name: "a", Mode: api.ModeJob, State: api.ServiceRunning, Want: 1, Running: 1, Reason: "waiting for db"},
+		{Name: "b", Mode: api.ModeJob, State: api.ServiceRunning, Want: 1, Running: 1},
+		{Name: "c", Mode: api.ModeJob, State: api.ServiceWaiting, Want: 1, Ready: 1},
+		{Name: "d", State: api.ServiceStarting, Want: 2, Ready: 2, Updated: 2},
+		{Name: "e", State: api.OutcomeRolledBack, Want: 2, Ready: 2, Reason: "it crashed"},
+	}}
+	require.Equal(t, []string{"a: waiting for db", "b: running 0/1", "d: finishing 2/2", "e: rolled back 2/2"},
+		new(progressLines).next(s, time.Time{}))
+}
+
+func TestASuccessShowsItsReason(t *testing.T) {
+	s := &api.StackStatus{Converged: true, Outcome: api.OutcomeSucceeded, Reason: "job setup failed"}
+	var out strings.Builder
+	NewProgress(&out, "text").end(s, true)
+	require.Contains(t, out.String(), s.Reason)
+	_, why := StackState(s)
+	require.Equal(t, s.Reason, why)
+}
+
+func TestOpsHaveShortDurations(t *testing.T) {
+	op := &api.Op{Kind: api.OpPause, Duration: durationpb.New(6 * time.Hour)}
+	require.Equal(t, "pause 6h", OpText(op))
+	op = &api.Op{Probe: &api.Probe{Window: durationpb.New(time.Minute)}, Reason: "9 requests in 1m0s"}
+	require.Equal(t, "9 requests in 1m", OpResult(&api.Rollout{}, op))
 }
