@@ -267,7 +267,8 @@ func TestCheckOfTheImage(t *testing.T) {
 			as("own", func(a *api.Assignment) { a.Spec.Health = &api.HealthCheck{Type: "live"} }),
 			as("none", func(a *api.Assignment) { a.Spec.Health = &api.HealthCheck{Type: "none"} }),
 		)
-		r.want("a", starting, false, "waiting for its first good health check, which its image declares: curl localhost")
+		r.want("a", starting, false,
+			"waiting for its first good health check, which its image declares: curl localhost")
 		r.want("own", starting, false, "waiting for its first good health check")
 		r.want("job", up, true, "")
 		r.want("none", up, true, "")

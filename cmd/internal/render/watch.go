@@ -80,7 +80,8 @@ func watchStack(
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded) && last != nil:
 		p.end(last, false)
-		text := failureText(last, fmt.Sprintf("orch: stack %s did not converge within %s:", stack, span.Format(timeout)))
+		text := failureText(last,
+			fmt.Sprintf("orch: stack %s did not converge within %s:", stack, span.Format(timeout)))
 		if !p.Ephemeral {
 			text += "\n" + followText(last)
 		}
