@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/spec"
 )
@@ -59,7 +60,12 @@ func taskChanges(r *api.Rollout) []*api.FieldChange {
 	if r.From.GetTask() == nil || r.To.GetTask() == nil {
 		return nil
 	}
-	return spec.Diff(r.From.Task, r.To.Task)
+	diff := spec.Diff(&api.ServiceSpec{Task: r.From.Task}, &api.ServiceSpec{Task: r.To.Task})
+	fields := render.ChangedFields(&api.Change{Kind: api.KindService, Fields: diff})
+	for _, f := range fields {
+		f.Path = strings.TrimPrefix(f.Path, "task.")
+	}
+	return fields
 }
 
 // serviceImage returns the image of a service or, until a rollout that changes it ends, both: "web:1.4 → 1.5".

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/state/phrase"
 )
@@ -69,11 +70,6 @@ func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 		}
 		steps = append(steps, step)
 	}
-	for i := range steps {
-		if steps[i].State == stepFailed && steps[i].Result == asSentence(r.Reason) {
-			steps[i].Result = "" // the top of the page has it
-		}
-	}
 	return steps
 }
 
@@ -97,7 +93,7 @@ func isWaitAfterReplace(op, next *api.Op) bool {
 // record fills in what has become of a step that has begun.
 func (s *rolloutStep) record(r *api.Rollout, first, last *api.Op) {
 	s.begun, s.origin = first.BegunAt.AsTime(), cmp.Or(last.Origin, first.Origin)
-	end, reason := last.EndedAt, phrase.Reason(last)
+	end, reason := last.EndedAt, render.ResultText(last, phrase.Reason(last))
 	switch {
 	case end == nil && r.Outcome == "":
 		s.State, s.Tone, s.Result = stepCurrent, busy, samplesSoFar(last)
@@ -113,6 +109,9 @@ func (s *rolloutStep) record(r *api.Rollout, first, last *api.Op) {
 		s.State, s.Tone, s.Result = stepInterrupted, warn, "Interrupted by the rollback"
 	case !last.Ok || last.Kind == api.OpFail:
 		s.State, s.Tone, s.Result = stepFailed, bad, asSentence(reason)
+		if phrase.Reason(last) == r.Reason {
+			s.Result = "" // the top of the page has it
+		}
 	default:
 		s.State, s.Tone = stepDone, good
 		if last.By != "" {
@@ -135,7 +134,7 @@ func samplesSoFar(op *api.Op) string {
 		text += fmt.Sprintf(", %d bad", n)
 	}
 	if last := op.Samples[len(op.Samples)-1].Reason; last != "" {
-		text += "; the last: " + last
+		text += "; the latest: " + render.ResultText(op, last)
 	}
 	return text
 }

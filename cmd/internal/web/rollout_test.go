@@ -334,6 +334,14 @@ func TestRolloutVersionsWithOneImage(t *testing.T) {
 	}
 }
 
+func TestRolloutViewHasReadableDurations(t *testing.T) {
+	c, hours := newRolloutCluster(t), durationpb.New(6*time.Hour)
+	r := c.status.Rollout
+	r.To.Task = &api.TaskSpec{Image: r.From.Task.Image, StopGrace: hours}
+	r.Journal[1] = endedOp(&api.Op{Kind: api.OpAnalyze, Interval: hours, Timeout: hours, Reason: "in 6h0m0s"}, false)
+	c.expect(t, []string{"6h apart", "In 6h.", "stop_grace: ", "6h"}, "0m0s", "21600")
+}
+
 func TestRolloutButtonsHaveOnePrimary(t *testing.T) {
 	for _, test := range []struct{ outcome, phase, last, want string }{
 		{api.OutcomePaused, api.PhaseForward, api.OpPause, "Resume:primary Retry:"},

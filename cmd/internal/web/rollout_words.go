@@ -63,7 +63,7 @@ func opWords(op *api.Op, isRollback bool) (text, note string) {
 	case api.OpFail:
 		return failWords(op), ""
 	}
-	return rollout.Text(op), ""
+	return rollout.Label(op), ""
 }
 
 func replaceWords(op *api.Op, isRollback bool) (text, note string) {
