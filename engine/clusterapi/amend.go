@@ -57,6 +57,7 @@ func (s *Server) RollbackService(
 		_, name := spec.SplitServiceID(r.Msg.Service)
 		out := unconfirmed(d)
 		out.Repeats, out.Warnings = d.Release.Origins[name], d.Warnings
+		out.Source = spec.ServiceSource(out.Source, name)
 		return connect.NewResponse(out), nil
 	}
 	return s.commit(ctx, d)

@@ -68,6 +68,7 @@ func (s *Server) drafts() *draft.Builder {
 func unconfirmed(d *draft.Draft) *api.ApplyResponse {
 	return &api.ApplyResponse{
 		Stack: d.Release.Stack, Release: d.Base, Changes: d.Changes, Volumes: d.Volumes, Unconfirmed: true,
+		Source: d.Release.Source,
 	}
 }
 
@@ -86,7 +87,7 @@ func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[
 	if err != nil {
 		return nil, err
 	}
-	out.Release, out.Changed = r.Release, true
+	out.Release, out.Changed, out.Source = r.Release, true, d.Release.Source
 	out.ExpiresAt = s.Store.View().Stack(out.Stack).GetExpiresAt()
 	return connect.NewResponse(out), nil
 }

@@ -234,7 +234,8 @@ func shallowRelease(r *api.Release) *api.Release {
 		Stack: r.Stack, Number: r.Number, BundleHash: r.BundleHash, ParamsJson: r.ParamsJson, Spec: r.Spec,
 		Cause: r.Cause, By: r.By, CreatedAt: r.CreatedAt, Phase: r.Phase, Outcome: r.Outcome, Reason: r.Reason,
 		EndedAt: r.EndedAt, Steps: slices.Clone(r.Steps), Repeats: r.Repeats, Origins: r.Origins,
-		CausePhrase: r.CausePhrase, ReasonPhrase: r.ReasonPhrase, ConfinedTo: r.ConfinedTo, Pace: r.Pace,
+		CausePhrase: r.CausePhrase, ReasonPhrase: r.ReasonPhrase, ConfinedTo: r.ConfinedTo,
+		Source: r.Source, Pace: r.Pace,
 	}
 }
 

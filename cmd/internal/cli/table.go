@@ -22,9 +22,10 @@ type Table struct {
 type Compact struct {
 	Columns []string // those that are shown
 	Shorten []string // those of them whose cells may be shortened
-	// Note is a column of sentences. They follow the table on standard error, so that standard output keeps one line
+	// Notes are columns of sentences. They follow the table on standard error, so that standard output keeps one line
 	// for each row. Each starts with NotePrefix and the first cell of its row.
-	Note, NotePrefix string
+	Notes      []string
+	NotePrefix string
 }
 
 // Add adds a row.
@@ -65,8 +66,10 @@ func (t *Table) printCompact(cmd *cobra.Command) error {
 	}
 	notes := ""
 	for _, row := range t.rows {
-		if note := row[slices.Index(t.Header, c.Note)]; note != "" {
-			notes += term.Paragraph(c.NotePrefix+row[0]+": "+note, width)
+		for _, name := range c.Notes {
+			if note := row[slices.Index(t.Header, name)]; note != "" {
+				notes += term.Paragraph(c.NotePrefix+row[0]+": "+note, width)
+			}
 		}
 	}
 	if shortened {

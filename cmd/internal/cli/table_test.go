@@ -11,8 +11,10 @@ import (
 func TestCompactTable(t *testing.T) {
 	const image = "image=registry.example.com/team/shop/frontend-with-a-long-name:2026.12.1"
 	table := &Table{
-		Header:  []string{"ID", "BY", "HASH", "PARAMS", "WHY"},
-		Compact: &Compact{Columns: []string{"ID", "BY", "PARAMS"}, Shorten: []string{"BY", "PARAMS"}, Note: "WHY"},
+		Header: []string{"ID", "BY", "HASH", "PARAMS", "WHY"},
+		Compact: &Compact{
+			Columns: []string{"ID", "BY", "PARAMS"}, Shorten: []string{"BY", "PARAMS"}, Notes: []string{"WHY"},
+		},
 	}
 	table.Add("2", "alice@example.com", "abc", image, strings.Repeat("it failed again; ", 5)+"see the logs")
 	table.Add("1", "bob", "def", "name="+strings.Repeat("日本", 20), "")

@@ -36,12 +36,14 @@ func PrintPlan(out io.Writer, p *api.Plan) {
 	}
 	if len(p.Changes) == 0 {
 		fmt.Fprintf(out, "Stack %s: no changes to release %d.\n", p.Stack, p.BaseRelease)
+		printSources(out, p)
 		printVolumes(out, p.Volumes, nil, false)
 		printImageNotes(out, p.Images)
 		printBuilds(out, p.Builds)
 		return
 	}
 	fmt.Fprintf(out, "Stack %s, release %d -> %d:\n", p.Stack, p.BaseRelease, p.BaseRelease+1)
+	printSources(out, p)
 	changes := withoutExisting(p.Changes, p.Volumes)
 	PrintChanges(out, changes)
 	printVolumes(out, p.Volumes, p.Changes, p.BaseRelease == 0)

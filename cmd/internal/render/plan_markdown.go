@@ -19,7 +19,8 @@ import (
 // A plan as a comment on a pull request. More people can read that than the cluster, and its text comes from the
 // playbook under review. So users' text is only inside code blocks, and most values are left out.
 
-// GitHub refuses a comment with "Body is too long (maximum is 65536 characters)". The four sections stay below that.
+// GitHub refuses a comment with "Body is too long (maximum is 65536 characters)". Four full sections and the two
+// lines of the source stay below that.
 const (
 	maxCommentSection = 15000 // bytes
 	maxCommentLine    = 400   // characters
@@ -50,6 +51,7 @@ func PrintPlanMarkdown(out io.Writer, p *api.Plan, ports *api.RouteSettings, now
 	if deadline := plannedDeadline(p.Spec, now); deadline != "" {
 		fmt.Fprintf(out, "\n%s\n", deadline)
 	}
+	printSection(out, "Source", sourceLines(p, "    "), true)
 	printSection(out, "Problems", problemLines(p), true)
 	printSection(out, "URLs", urlLines(p.Spec, ports), false)
 	printSection(out, "Access outside the stack", reachLines(p.Reaches), true)

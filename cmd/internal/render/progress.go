@@ -67,6 +67,7 @@ func (p *Progress) Release(a *api.ApplyResponse) {
 			text += fmt.Sprintf(", which repeats release %d", a.Repeats)
 		}
 		fmt.Fprintln(p.out, text)
+		PrintSource(p.out, a.Source)
 		if a.Release > 1 {
 			PrintChanges(p.out, withoutExisting(a.Changes, a.Volumes))
 		}

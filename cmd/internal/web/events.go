@@ -95,7 +95,9 @@ func (f eventFilter) address(from string) string {
 
 func (f eventFilter) matches(e *api.Event) bool {
 	t := eventTone(e.Type)
-	text := strings.Join([]string{e.Type, spec.ServiceID(e.Stack, e.Service), e.Task, e.Node, e.Volume, e.Message}, " ")
+	text := strings.Join([]string{
+		e.Type, spec.ServiceID(e.Stack, e.Service), e.Task, e.Node, e.Volume, spec.EventText(e),
+	}, " ")
 	return (f.Stack == "" || e.Stack == f.Stack) && (f.Kind == "" || eventKind(e) == f.Kind) &&
 		(!f.OnlyProblems || t == bad || t == warn) && strings.Contains(strings.ToLower(text), strings.ToLower(f.Text))
 }
@@ -177,7 +179,7 @@ func (s *snapshot) eventRows(events []listedEvent) (rows []row) {
 	for _, e := range events {
 		rows = append(rows, row{e.id, []cell{
 			{State: badge{e.Type, eventTone(e.Type)}}, {Text: render.ClockTime(e.Time)}, s.eventSubject(e.Event),
-			{Text: e.Message},
+			{Text: spec.EventText(e.Event)},
 		}})
 	}
 	return rows

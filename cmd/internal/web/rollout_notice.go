@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/render"
 )
 
 // rolloutNotice returns a notice about a service's rollout if that is in progress or needs a person, or else none.
@@ -23,6 +24,9 @@ func (s *session) rolloutNotice(ctx context.Context, snap *snapshot, serviceID s
 		n.Tone, n.Buttons = st.badge.Tone, rolloutButtons(snap, r)
 		n.Title.Text = serviceID + ": " + st.headline
 		n.Text = []string{rolloutChange(r.Rollout) + ". " + st.details[0]}
+		if change := render.SourceChange(r.FromSource, r.ToSource, "→"); change != "" {
+			n.Text = append(n.Text, "Source: "+change)
+		}
 	}
 	return n
 }

@@ -175,6 +175,17 @@ func TestRolloutViewOfWaitingCanary(t *testing.T) {
 	c.expect(t, []string{"No rollout yet"})
 }
 
+func TestRolloutShowsBothSources(t *testing.T) {
+	c := newRolloutCluster(t)
+	c.status.FromSource = &api.Source{Commit: "1111111111", Subject: "Fix"}
+	c.status.ToSource = &api.Source{Commit: "2222222222", Subject: evil}
+	c.expect(t, []string{"web:1<", "1111111 (Fix)", "web:2<", "2222222 ("})
+	html := (&session{client: c}).rolloutNotice(t.Context(), c.snapshot(), "shop/web").element("n").Render()
+	if !strings.Contains(html, "1111111 (Fix) → 2222222 (") || strings.Contains(html, "<script>") {
+		t.Errorf("the notice is %s", html)
+	}
+}
+
 func TestRolloutViewWithTraffic(t *testing.T) {
 	c := newRolloutCluster(t)
 	c.status.Traffic.MirrorPercent = 20

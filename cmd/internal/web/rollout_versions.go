@@ -22,7 +22,7 @@ const (
 type versionSide struct {
 	Class, Label, Name string
 	IsImage            bool
-	Tasks              string
+	Tasks, Source      string
 	Values             []string // of the fields in which the versions differ
 }
 
@@ -43,6 +43,7 @@ func rolloutVersions(snap *snapshot, status *api.RolloutStatus, traffic map[stri
 		return group(id, "version "+side.Class, items...)
 	}
 	old, new := versionSides(r)
+	old.Source, new.Source = spec.SourceText(status.FromSource), spec.SourceText(status.ToSource)
 	var split, oldColumn *tree.Element
 	if r.From != nil && r.FromVersion != r.ToVersion {
 		oldColumn = column(old, r.FromVersion)

@@ -25,7 +25,9 @@ func (c *cluster) RollbackService(
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("there is nothing to roll back to"))
 	}
 	if r.Msg.Confirm {
-		return respond(c, &api.ApplyResponse{Repeats: c.earlier, Warnings: []string{evil}})
+		return respond(c, &api.ApplyResponse{
+			Repeats: c.earlier, Warnings: []string{evil}, Source: &api.Source{Commit: "1111111", Subject: evil},
+		})
 	}
 	c.earlier--
 	return respond(c, &api.ApplyResponse{Changed: true})
@@ -59,7 +61,7 @@ func TestServiceRollsBackOnce(t *testing.T) {
 	c, p := newServiceCluster(1), newStackPage(t)
 	p.has(c.text(t, "/service/shop/web"), "!Roll back", "!The rollback")
 	c.earlier = 2
-	p.has(c.text(t, "/service/shop/web"), "Roll back…", `name="release" value="2"`, "Warning: ")
+	p.has(c.text(t, "/service/shop/web"), "Roll back…", `name="release" value="2"`, "Warning: ", "Source: 1111111")
 	form := url.Values{"service": {"shop/web"}, "release": {"2"}}
 	for _, want := range []error{nil, errPlanChanged} {
 		_, err := actionNamed("rollback-service")(t.Context(), c, form)

@@ -48,7 +48,7 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, sna
 	for i, release := range r.Releases {
 		item := releaseItem{
 			Release: release, State: badgeOf(render.ReleaseState(release)), When: dayAndMinute(release.CreatedAt),
-			IsNewest: i == 0,
+			IsNewest: i == 0, Code: spec.SourceText(release.Source),
 		}
 		if i == 0 {
 			c.newest, item.IsExplained = release.Spec, stackFailure(st).Tone != "" && release.Reason == st.Reason
@@ -73,6 +73,7 @@ type releaseItem struct {
 	*api.Release
 	State       badge
 	When        string
+	Code        string
 	IsNewest    bool
 	IsExplained bool   // the top of the page has its reason
 	Previous    uint64 // the release that Changes compares it with; 0: none is kept

@@ -34,7 +34,7 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 	}
 	if err != nil {
 		text = append(text, "The rollback could not be previewed: "+clients.Explain(err))
-		preview = &api.ApplyResponse{Changes: spec.Changes(newest.Spec, r.Spec)}
+		preview = &api.ApplyResponse{Changes: spec.Changes(newest.Spec, r.Spec), Source: r.Source}
 	}
 	text = append(text, describePreview(preview)...)
 	return []button{{
@@ -50,6 +50,9 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 // describePreview returns the paragraphs about the dry run of a rollback.
 func describePreview(preview *api.ApplyResponse) []string {
 	text := describeRollback(preview.Changes)
+	if preview.Source != nil {
+		text = append([]string{"Source: " + spec.SourceText(preview.Source)}, text...)
+	}
 	if preview.Pace != "" { // older engines run the strategy
 		text = append(text, "The rollback skips the strategy, and takes over from a rollout that is in progress.")
 	}

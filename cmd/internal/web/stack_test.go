@@ -199,6 +199,15 @@ func TestStackView(t *testing.T) {
 	p.has(p.open("/stack/shop")(), "!<form")
 }
 
+func TestReleasesShowTheirSource(t *testing.T) {
+	p := newStackPage(t)
+	p.client.releases = []*api.Release{stackRelease(2, "shop:2"), stackRelease(1, "shop:1")}
+	p.has(p.open("/stack/shop")(), "!Source:")
+	p.client.releases[0].Source = &api.Source{Commit: "2222222222", Dirty: true, Subject: evil}
+	p.client.releases[1].Source = &api.Source{Commit: "1111111111", Subject: "Fix", Message: evil}
+	p.has(p.open("/stack/shop")(), "Source: 2222222-dirty (", `Source: 1111111 (Fix) "`)
+}
+
 func TestRollbackMentionsSnapshots(t *testing.T) {
 	p := newStackPage(t)
 	p.client.releases = []*api.Release{stackRelease(2, "shop:2", "data"), stackRelease(1, "shop:1")}

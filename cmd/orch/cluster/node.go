@@ -52,7 +52,9 @@ error. -o wide adds labels, runtimes, resources, addresses and versions.`,
 			"NAME", "ROLE", "STATUS", "AVAILABILITY", "FOR", "LABELS", "RUNTIMES", "WHY",
 			"CPUS", "MEMORY", "ADDRESS", "ID", "VERSION",
 		}}
-		t.Compact = &cli.Compact{Columns: []string{"NAME", "ROLE", "STATUS", "AVAILABILITY", "FOR"}, Note: "WHY"}
+		t.Compact = &cli.Compact{
+			Columns: []string{"NAME", "ROLE", "STATUS", "AVAILABILITY", "FOR"}, Notes: []string{"WHY"},
+		}
 		slices.SortFunc(all, func(a, b *api.Node) int { return cli.CompareIDs(a.Name, b.Name) })
 		for _, n := range all {
 			role := api.RoleName(n.Role)

@@ -28,7 +28,7 @@ import (
 
 func planCommand() *cobra.Command {
 	in := &language.ParamFlags{}
-	var output, file string
+	var output, file, message string
 	var builds buildFlags
 	cmd := &cobra.Command{
 		Use: "plan PLAYBOOK", Short: "Show what deploying a playbook would change",
@@ -40,7 +40,7 @@ new.
 
 --out saves the plan. ` + "`orch run --plan FILE`" + ` deploys exactly this plan, or
 refuses if there is a newer release or the rollouts would take different steps
-by then.
+by then. The saved plan includes the Git commit and --message.
 
 Without --out, nothing is built: the plan says which images would be. With it,
 they are built and pushed, and the saved plan names them.
@@ -68,6 +68,7 @@ removed.`,
 			if r, err = forCluster(cmd, client, in, args[0], r); err != nil {
 				return err
 			}
+			source := build.Commits(cmd.Context(), cmd.ErrOrStderr(), args[0], r.Bundle, r.Spec)
 			plan, cluster, err := planFor(cmd, client, r, args[0], builds, file == "")
 			switch {
 			case err != nil:
@@ -77,6 +78,7 @@ removed.`,
 			case cluster == "":
 				fmt.Fprintln(cmd.ErrOrStderr(), noCluster)
 			}
+			plan.Source = withMessage(source, message)
 			if file != "" {
 				if err := writePlan(file, cluster, filepath.Dir(args[0]), plan, r); err != nil {
 					return err
@@ -106,6 +108,7 @@ removed.`,
 	}
 	in.Flags(cmd)
 	builds.addBuildFlags(cmd)
+	messageFlag(cmd, &message)
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, json or markdown")
 	cmd.Flags().StringVar(&file, "out", "", "save the plan to a `file`, for orch run --plan")
 	return cmd

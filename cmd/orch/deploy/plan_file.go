@@ -34,6 +34,8 @@ type planFile struct {
 	Dir     string          `json:"dir"`    // of the playbook, where secrets may have their files
 	// Compose names the Compose projects that the playbook reads, which have values of secrets.
 	Compose []language.ProjectFile `json:"compose,omitempty"`
+	// Source is outside Plan, where earlier versions refuse unknown fields.
+	Source *api.Source `json:"source,omitempty"`
 }
 
 const planFormat = 1
@@ -44,6 +46,8 @@ func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated) er
 	// The engine evaluates the bundle again and compares hashes. `orch run` needs the sources of secrets, as this
 	// machine has read them: they may be commands.
 	p.Spec = &api.StackSpec{Secrets: r.Spec.Secrets}
+	source := p.Source
+	p.Source, p.BaseSource = nil, nil
 	plan, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(p)
 	if err != nil {
 		return err
@@ -55,7 +59,7 @@ func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated) er
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	file := planFile{Format: planFormat, Cluster: cluster, Plan: plan, Bundle: bundle, Dir: dir}
+	file := planFile{Format: planFormat, Cluster: cluster, Plan: plan, Bundle: bundle, Dir: dir, Source: source}
 	if len(r.Projects.Secrets) > 0 {
 		file.Compose = r.Projects.Files
 	}
@@ -154,6 +158,7 @@ func (o *runOptions) planRequest(
 	return &api.ApplyRequest{
 		Bundle: b, ParamsJson: p.ParamsJson, BaseRelease: p.BaseRelease,
 		SpecHash: p.SpecHash, PlanHash: p.Hash, Images: p.Images, Secrets: secrets, Builds: plannedImages(p),
+		Source: f.Source,
 	}, nil
 }
 

@@ -34,6 +34,8 @@ type runOptions struct {
 	yes     bool
 	keep    bool
 	replace bool
+	message string
+	source  *api.Source       // of the playbook
 	made    *compose.Playbook // from flags instead of a file of the user; nil: none
 }
 
@@ -53,6 +55,10 @@ its stack; only services that changed are updated.
 Images that the playbook declares with build() are built on this machine and
 pushed to the cluster first, unless it has an image of the same source. See
 ` + "`orch help build`" + `.
+
+The release records the playbook's Git commit, its subject, whether there were
+uncommitted changes, and --message. A new commit or message alone is not a
+change.
 
 If the release would revert what operators changed since the last one (a scale,
 a rollback, a parameter), orch asks for confirmation; without a terminal, it
@@ -84,6 +90,7 @@ nothing was changed.`,
 	}
 	o.Flags(cmd)
 	o.addBuildFlags(cmd)
+	messageFlag(cmd, &o.message)
 	cmd.Flags().BoolVarP(&o.detach, "detach", "d", false, "leave the cluster running in the background")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 10*time.Minute, "stop waiting after this `time`; 0 waits forever")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json for one event per line")
@@ -136,6 +143,9 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	var builds []*api.BuiltImages
 	if result != nil {
 		result, err = forCluster(cmd, client, &o.ParamFlags, path, result)
+	}
+	if err == nil && o.plan == "" && o.made == nil { // before the builds, which may take long and write files
+		o.source = build.Commits(ctx, cmd.ErrOrStderr(), path, result.Bundle, result.Spec)
 	}
 	if err == nil && o.plan == "" { // first, so that a failed build changes nothing
 		builds, err = o.buildAll(cmd, client, result.Result, path)
@@ -204,13 +214,14 @@ func (o *runOptions) deploy(
 	if o.plan != "" {
 		request, err = o.planRequest(cmd, client, r)
 	} else {
-		request = &api.ApplyRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: builds}
+		request = &api.ApplyRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: builds, Source: o.source}
 		request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, dir, &r.Projects)
 	}
 	if err != nil {
 		return err
 	}
 	request.Force, request.Keep, request.Replace = o.force, o.keep, o.replace
+	request.Source = withMessage(request.Source, o.message)
 	request.Confirm = !o.yes && o.plan == ""
 	applied, err := apply(ctx, client, request)
 	if err == nil && applied.Msg.Unconfirmed {
@@ -230,6 +241,7 @@ func (o *runOptions) deploy(
 		applied.Msg.Warnings = r.Further(applied.Msg.Warnings)
 	}
 	progress.Release(applied.Msg)
+	noteUnrecorded(cmd.ErrOrStderr(), request.Source, applied.Msg)
 	err = render.WatchStack(ctx, client, applied.Msg.Stack, applied.Msg.Release, o.timeout, progress)
 	if err != nil && ephemeral && ctx.Err() == nil { // print all that is known before the cluster ends
 		fmt.Fprintln(cmd.ErrOrStderr(), clients.Explain(err))

@@ -178,7 +178,7 @@ func withFiles(p *compose.Playbook, do func(path string) error) error {
 
 // Generated deploys the text of a playbook for a stack, and waits until that runs.
 func Generated(cmd *cobra.Command, stack, text string) error {
-	o := &runOptions{detach: true, output: "text", timeout: 10 * time.Minute}
 	p := &compose.Playbook{Name: stack, Text: []byte(text)}
+	o := &runOptions{detach: true, output: "text", timeout: 10 * time.Minute, made: p}
 	return withFiles(p, func(path string) error { return o.run(cmd, path) })
 }

@@ -12,6 +12,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 func eventsCommand() *cobra.Command {
@@ -36,7 +37,8 @@ started. With -f, also print new events as they happen.`,
 				continue
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), strings.TrimRight(fmt.Sprintf("%s  %-18s %-24s %s",
-				e.Time.AsTime().Local().Format("15:04:05.000"), e.Type, subject(e), term.Line(e.Message)), " "))
+				e.Time.AsTime().Local().Format("15:04:05.000"), e.Type, subject(e),
+				term.Line(spec.EventText(e))), " "))
 		}
 		if cmd.Context().Err() != nil {
 			return nil

@@ -62,7 +62,8 @@ func imageTable(r *api.ListImagesResponse) *cli.Table {
 		"NOTE",
 	}}
 	t.Compact = &cli.Compact{
-		Columns: t.Header[:7], Shorten: []string{"STACK", "IMAGE", "RELEASES"}, Note: "NOTE", NotePrefix: "Image ",
+		Columns: t.Header[:7], Shorten: []string{"STACK", "IMAGE", "RELEASES"},
+		Notes: []string{"NOTE"}, NotePrefix: "Image ",
 	}
 	list := func(names []string) string { return cmp.Or(strings.Join(names, ","), "-") }
 	for _, l := range r.Images {

@@ -156,6 +156,7 @@ func printTarget(cmd *cobra.Command, client clients.Cluster, what string, previe
 		target += fmt.Sprintf(" (%s, by %s, %s ago)", r.Cause, r.By, cli.Ago(r.CreatedAt))
 	}
 	fmt.Fprintf(out, "Rollback target for %s: %s.\n", what, term.Line(target))
+	render.PrintSource(out, preview.Source)
 	return nil
 }
 

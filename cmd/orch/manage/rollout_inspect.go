@@ -74,6 +74,9 @@ func printPolicy(out io.Writer, s *api.RolloutStatus) error {
 	row := func(name, format string, args ...any) { facts.Row(name, fmt.Sprintf(format, args...)) }
 	row("rollout", "%s, release %d", r.Id, r.Release)
 	row("versions", "%s -> %s", cmp.Or(r.FromVersion, "(nothing)"), r.ToVersion)
+	if change := render.SourceChange(s.FromSource, s.ToSource, "->"); change != "" {
+		row("source", "%s", change)
+	}
 	row("outcome", "%s", strings.TrimSuffix(render.RolloutState(r)+": "+r.Reason, ": "))
 	row("started", "%s (%s ago)", render.ClockTime(r.CreatedAt), cli.Ago(r.CreatedAt))
 	row("strategy", "%s", cmp.Or(p.GetStrategy(), rollout.Library))

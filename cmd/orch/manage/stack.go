@@ -12,6 +12,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 func stackCommand() *cobra.Command {
@@ -52,9 +53,10 @@ func stackReleases() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "releases STACK", Short: "List a stack's last 10 releases, newest first",
 		Args: cli.Exactly("a stack"),
-		Long: `List the releases of a stack that are kept, newest first. The reason why a
-release did not succeed follows the table, on standard error. Long values are
-shortened; -o wide shows them in full, and adds the hash of the sources.`,
+		Long: `List the releases of a stack that are kept, newest first. Commit subjects,
+messages and the reason why a release did not succeed follow the table, on
+standard error. Long values are shortened; -o wide shows everything in the
+table, and adds the hash of the playbook's files.`,
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.Release, error) {
 		r, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: args[0]}))
@@ -66,11 +68,21 @@ shortened; -o wide shows them in full, and adds the hash of the sources.`,
 	return clients.ListCommand(cmd, fetch, func(all []*api.Release) *cli.Table {
 		t := &cli.Table{Header: []string{"RELEASE", "OUTCOME", "CAUSE", "BY", "AGE", "PARAMS", "REASON", "BUNDLE"}}
 		t.Compact = &cli.Compact{
-			Columns: t.Header[:6], Shorten: []string{"CAUSE", "BY", "PARAMS"}, Note: "REASON", NotePrefix: "Release ",
+			Columns: t.Header[:6], Shorten: []string{"CAUSE", "BY", "PARAMS"},
+			Notes: []string{"REASON"}, NotePrefix: "Release ",
+		}
+		if slices.ContainsFunc(all, func(r *api.Release) bool { return r.Source != nil }) {
+			t.Header = append(t.Header, "COMMIT", "SOURCE")
+			t.Compact.Columns = slices.Concat(t.Compact.Columns, []string{"COMMIT"})
+			t.Compact.Notes = []string{"SOURCE", "REASON"}
 		}
 		for _, r := range all {
-			t.Add(strconv.FormatUint(r.Number, 10), render.ReleaseState(r), r.Cause, r.By, cli.Ago(r.CreatedAt),
-				r.ParamsJson, r.Reason, cli.ShortID(r.BundleHash))
+			row := []string{
+				strconv.FormatUint(r.Number, 10), render.ReleaseState(r), r.Cause, r.By, cli.Ago(r.CreatedAt),
+				r.ParamsJson, r.Reason, cli.ShortID(r.BundleHash), render.CommitCell(r.Source),
+				spec.SourceText(r.Source),
+			}
+			t.Add(row[:len(t.Header)]...)
 		}
 		return t
 	})

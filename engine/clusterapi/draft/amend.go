@@ -22,6 +22,7 @@ func revision(v state.View, st *api.Stack) *Draft {
 	d := &Draft{Release: contentOf(current(v, st)), Base: st.Release}
 	d.Release.Spec = proto.CloneOf(Effective(v, st))
 	d.keepConfined(v, st)
+	d.setDivergedSources(v, st)
 	return d
 }
 
@@ -35,7 +36,7 @@ func (d *Draft) keepConfined(v state.View, st *api.Stack) {
 func contentOf(r *api.Release) *api.Release {
 	return &api.Release{
 		Stack: r.Stack, BundleHash: r.BundleHash, ParamsJson: r.ParamsJson, Spec: proto.CloneOf(r.Spec),
-		ConfinedTo: r.ConfinedTo,
+		ConfinedTo: r.ConfinedTo, Source: proto.CloneOf(r.Source),
 	}
 }
 
@@ -156,6 +157,7 @@ func (b *Builder) Update(ctx context.Context, id string, fields []*api.FieldChan
 		}
 		if svc.Task.GetImage() != image {
 			d.pins = func(service string) bool { return service == name }
+			d.setSource(name, nil)
 		}
 		paths := make([]string, len(fields))
 		for i, f := range fields {

@@ -85,6 +85,7 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	}
 	b.keepSecretModes(ctx, v, old, d)
 	d.Warnings = append(d.Warnings, missingSnapshots(old, d.Release)...)
+	d.settleSource(v)
 	d.Changes = spec.Changes(old, stack)
 	return d, nil
 }

@@ -50,6 +50,9 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 		built: req.Builds, onlyPlan: onlyPlan,
 		Release: &api.Release{Stack: stack.Name, BundleHash: bundle.Hash, ParamsJson: params, Spec: stack},
 	}
+	if d.Release.Source, err = givenSource(req.Source); err != nil {
+		return nil, err
+	}
 	d.Release.CausePhrase = phrase.Run
 	if req.Keep {
 		d.Release.CausePhrase = phrase.RunKeep

@@ -80,6 +80,7 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 				"of the playbook. `orch rollback %s` restores that too.", id, what, stack))
 		}
 		d.Release.Spec.Services[i] = back
+		d.setSource(name, spec.ServiceSource(from.Source, name))
 	}
 	d.Release.CausePhrase = phrase.RollbackService(name, from.Number)
 	d.Release.ConfinedTo = cmp.Or(d.Release.ConfinedTo, from.ConfinedTo)

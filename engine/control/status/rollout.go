@@ -7,6 +7,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -19,6 +20,8 @@ func Rollout(v state.View, svc *api.Service, now time.Time) *api.RolloutStatus {
 		out.Rollout = r
 		out.WaitsFor, out.Since, out.Until = rollout.Waits(v, r, now)
 		out.Signals, out.Traffic = signals(r), trafficSplit(v, r)
+		out.FromSource = v.VersionSource(svc.Stack, svc.Name, r.FromVersion, r.Release)
+		out.ToSource = spec.ServiceSource(v.Release(svc.Stack, r.Release).GetSource(), svc.Name)
 	}
 	tasks := map[string][]*api.Task{}
 	for _, t := range v.TasksOf(svc.Id) {

@@ -299,7 +299,7 @@ func runEvent(run *api.JobRun) (kind, message string) {
 
 func releaseEvent(before, after *api.Release) []*api.Event {
 	e := &api.Event{
-		Scope: api.ScopeStack, Stack: after.Stack, Release: after.Number,
+		Scope: api.ScopeStack, Stack: after.Stack, Release: after.Number, Source: after.Source,
 		Message: fmt.Sprintf("release %d", after.Number),
 	}
 	if before == nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/internal/lazyregexp"
 )
 
@@ -79,6 +80,8 @@ type body struct {
 	Volume  string    `json:"volume,omitempty"`
 	Message string    `json:"message,omitempty"`
 	Text    string    `json:"text"` // all of it, for people
+
+	Source *api.Source `json:"source,omitempty"`
 }
 
 // Body returns the request's content for an event.
@@ -97,7 +100,7 @@ func Body(format, template, cluster string, e *api.Event) []byte {
 	default:
 		content = body{
 			Type: e.Type, Time: e.Time.AsTime(), Cluster: cluster, Stack: e.Stack, Service: e.Service, Task: e.Task,
-			Node: e.Node, Volume: e.Volume, Message: e.Message, Text: text,
+			Node: e.Node, Volume: e.Volume, Message: e.Message, Text: text, Source: e.Source,
 		}
 	}
 	b, err := json.Marshal(content)
@@ -137,6 +140,7 @@ func Text(cluster string, e *api.Event) string {
 	case e.Node != "":
 		about = "node " + e.Node
 	}
-	parts := []string{cluster, about, strings.ReplaceAll(strings.Replace(e.Type, ".", " ", 1), "_", " "), e.Message}
+	kind := strings.ReplaceAll(strings.Replace(e.Type, ".", " ", 1), "_", " ")
+	parts := []string{cluster, about, kind, spec.EventText(e)}
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ": ")
 }

@@ -56,6 +56,14 @@ func TestMentionsStayText(t *testing.T) {
 	}
 }
 
+func TestSourceNotifiesNobody(t *testing.T) {
+	e := &api.Event{
+		Type: "release.failed", Message: "release 2", Source: &api.Source{Subject: "<!channel>", Message: "@here"},
+	}
+	assert.JSONEq(t, `{"text": "release failed: release 2 [(&lt;!channel&gt;) \"@\u200bhere\"]"}`,
+		string(webhook.Body(api.FormatSlack, "", "", e)))
+}
+
 func TestUnsavedMessageIsAnErrorWithoutTheToken(t *testing.T) {
 	for _, c := range chats[1:] { // the double of Slack saves everything
 		t.Run(c.name, func(t *testing.T) {

@@ -1,0 +1,164 @@
+package build
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/internal/sizelimit"
+)
+
+const (
+	gitTimeout   = 10 * time.Second // for each repository
+	maxGitOutput = 16 << 20         // bytes
+)
+
+// Commits returns the commit of the playbook at path, and of the services that are built from other repositories.
+// What git can't tell stays empty, with a note in log: it is no reason not to deploy.
+func Commits(ctx context.Context, log io.Writer, path string, bundle *api.Bundle, stack *api.StackSpec) *api.Source {
+	dir, err := realPath(filepath.Dir(path))
+	if err != nil {
+		fmt.Fprintf(log, "Note: the commit of %s is not recorded: %v\n", path, err)
+		return &api.Source{}
+	}
+	trees := map[string]*workTree{"": {source: &api.Source{}}}
+	treeOf := func(folder, playbook string) *workTree {
+		root := gitRoot(folder)
+		if trees[root] == nil {
+			t, err := readTree(ctx, root, playbook)
+			if err != nil && ctx.Err() == nil {
+				fmt.Fprintf(log, "Note: the commit of %s is not recorded: %v\n", root, err)
+			}
+			trees[root] = cmp.Or(t, trees[""])
+		}
+		return trees[root]
+	}
+	own := treeOf(dir, filepath.Join(dir, filepath.Base(path)))
+	for _, f := range bundle.GetFiles() {
+		if file, err := filepath.Rel(filepath.Dir(bundle.Root), f.Path); err == nil {
+			own.markDirtyIf(func(untracked string) bool { return isWithin(untracked, filepath.Join(dir, file)) })
+		}
+	}
+	services := map[string]*api.Source{}
+	for _, b := range spec.Builds(stack) {
+		if b.Spec.Context == "" {
+			own.markDirtyIf(func(string) bool { return len(b.Spec.Command) > 0 }) // a command may read any file
+			continue
+		}
+		in, err := locate(dir, b.Spec)
+		if err != nil { // Run reports it
+			continue
+		}
+		t := treeOf(in.context, "")
+		t.markDirtyIf(func(untracked string) bool {
+			_, isHashed := in.find(untracked)
+			return isHashed || isWithin(untracked, in.context) || isWithin(untracked, in.dockerfile)
+		})
+		for _, svc := range b.Services {
+			if t != own && spec.Find(stack.Services, svc.Name) != nil { // not a sidecar
+				services[svc.Name] = t.source
+			}
+		}
+	}
+	own.source.Services = services
+	return own.source
+}
+
+// workTree is the state of a repository's working tree.
+type workTree struct {
+	source    *api.Source
+	untracked []string // absolute paths of files and folders
+}
+
+// markDirtyIf marks the tree as dirty if an untracked path is deployed. Others, such as a saved plan, don't matter.
+func (t *workTree) markDirtyIf(isDeployed func(untracked string) bool) {
+	t.source.Dirty = t.source.Dirty || slices.ContainsFunc(t.untracked, isDeployed)
+}
+
+func isWithin(folder, path string) bool {
+	_, isInside := below(folder, path)
+	return isInside
+}
+
+// gitRoot returns the top of the working tree that contains a folder, or "". So git only runs where it is used.
+func gitRoot(folder string) string {
+	for !exists(filepath.Join(folder, ".git")) {
+		if folder == filepath.Dir(folder) {
+			return ""
+		}
+		folder = filepath.Dir(folder)
+	}
+	return folder
+}
+
+// readTree returns the state of a working tree, or nil if it has no commit yet. If it has the playbook, git must track
+// that file for the tree to be clean.
+func readTree(ctx context.Context, root, playbook string) (*workTree, error) {
+	ctx, cancel := context.WithTimeout(ctx, gitTimeout)
+	defer cancel()
+	// https://git-scm.com/docs/git-status#_porcelain_format_version_2
+	status, err := git(ctx, root, "status", "--porcelain=v2", "-z", "--branch", "--no-ahead-behind", "--no-renames",
+		"--untracked-files=normal", "--ignore-submodules=untracked")
+	if err != nil {
+		return nil, err
+	}
+	t := &workTree{source: &api.Source{}}
+	for line := range strings.SplitSeq(status, "\x00") {
+		if id, ok := strings.CutPrefix(line, "# branch.oid "); ok {
+			t.source.Commit = id
+		} else if path, ok := strings.CutPrefix(line, "? "); ok {
+			t.untracked = append(t.untracked, filepath.Join(root, path))
+		} else if line != "" && line[0] != '#' {
+			t.source.Dirty = true
+		}
+	}
+	if t.source.Commit == "(initial)" {
+		return nil, nil
+	}
+	subject, err := git(ctx, root, "log", "-1", "--no-show-signature", "--encoding=UTF-8", "--format=%s",
+		t.source.Commit, "--")
+	if err != nil {
+		return nil, err
+	}
+	t.source.Subject = spec.SourceLine(subject)
+	if playbook != "" && !t.source.Dirty { // the status doesn't list ignored files
+		tracked, err := git(ctx, root, "--literal-pathspecs", "ls-files", "--", playbook)
+		if err != nil {
+			return nil, err
+		}
+		t.source.Dirty = tracked == ""
+	}
+	return t, nil
+}
+
+// git returns the output of a command that only reads the repository at root.
+func git(ctx context.Context, root string, args ...string) (string, error) {
+	// Without these options, git writes into .git, which changes the hash of a build context that includes it.
+	cmd := exec.CommandContext(ctx, "git", append([]string{"--no-optional-locks", "-c", "core.fsmonitor="}, args...)...)
+	cmd.Dir, cmd.WaitDelay = root, time.Second
+	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { // in a hook, they name the hook's repository
+		name, _, _ := strings.Cut(v, "=")
+		return slices.Contains([]string{"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY"}, name)
+	})
+	stdout, stderr, err := sizelimit.Limit{Max: maxGitOutput, Hint: "add generated files to .gitignore"}.Output(cmd)
+	switch {
+	case err == nil:
+		return string(stdout), nil
+	case ctx.Err() != nil:
+		return "", fmt.Errorf("git took more than %s", gitTimeout)
+	case errors.Is(err, exec.ErrNotFound):
+		return "", errors.New("git is not installed")
+	case len(stderr) > 0:
+		err = errors.New(strings.TrimPrefix(strings.TrimSpace(string(stderr)), "fatal: "))
+	}
+	return "", fmt.Errorf("git: %w", err)
+}

@@ -1,0 +1,90 @@
+package draft
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/internal/lazyregexp"
+)
+
+// recordsSources is the command set since which a release has a source.
+const recordsSources = 12
+
+// commitID matches Git's SHA-1 and SHA-256 ids.
+var commitID = lazyregexp.New(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
+
+// givenSource returns what a release records of the source that a client has sent.
+func givenSource(given *api.Source) (out *api.Source, err error) {
+	clean := func(s *api.Source) *api.Source {
+		c := &api.Source{Message: spec.SourceLine(s.GetMessage())}
+		if commitID.MatchString(s.GetCommit()) {
+			c.Commit, c.Subject, c.Dirty = s.Commit, spec.SourceLine(s.Subject), s.Dirty
+		} else if s.GetCommit() != "" {
+			err = invalid("invalid commit %q: send the full id that `git rev-parse HEAD` prints",
+				spec.SourceLine(s.Commit))
+		}
+		return c
+	}
+	out = clean(given)
+	out.Services = map[string]*api.Source{}
+	for name, s := range given.GetServices() {
+		out.Services[name] = clean(s)
+	}
+	return out, err
+}
+
+// settleSource drops what the draft's source says about services that it doesn't have. It drops all of it while an
+// engine can't store it, since that must not keep anybody from deploying.
+func (d *Draft) settleSource(v state.View) {
+	r := d.Release
+	maps.DeleteFunc(r.Source.GetServices(), func(name string, _ *api.Source) bool { return declared(r, name) == nil })
+	if proto.Size(r.Source) == 0 || v.Cluster().GetVersion() < recordsSources {
+		r.Source = nil
+	}
+}
+
+// setSource records the code of one service, where nil means unknown. If all services then run that code, it becomes
+// the source of the whole release.
+func (d *Draft) setSource(service string, code *api.Source) {
+	r := d.Release
+	if proto.Equal(spec.ServiceSource(r.Source, service), code) {
+		return
+	}
+	if !slices.ContainsFunc(r.Spec.Services, func(s *api.ServiceSpec) bool {
+		return s.Name != service && !proto.Equal(spec.ServiceSource(r.Source, s.Name), code)
+	}) {
+		r.Source = code
+		return
+	}
+	if r.Source = cmp.Or(r.Source, &api.Source{}); r.Source.Services == nil {
+		r.Source.Services = map[string]*api.Source{}
+	}
+	r.Source.Services[service] = cmp.Or(code, &api.Source{})
+}
+
+// setDivergedSources records the code of the services that don't run what the current release declares, as after a
+// release that failed halfway.
+func (d *Draft) setDivergedSources(v state.View, st *api.Stack) {
+	runs := current(v, st)
+	for _, s := range d.Release.Spec.Services {
+		version := spec.Version(s.Task)
+		if was := declared(runs, s.Name); was == nil || spec.Version(was.Task) != version {
+			d.setSource(s.Name, v.VersionSource(st.Name, s.Name, version, st.Release+1))
+		}
+	}
+}
+
+// runningSource returns the code that a stack runs or is being updated to, or nil.
+func runningSource(v state.View, stack string) *api.Source {
+	st := v.Stack(stack)
+	if st == nil || st.Removed {
+		return nil
+	}
+	return revision(v, st).Release.Source
+}

@@ -1,0 +1,95 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+
+	"orch/engine/api"
+)
+
+const (
+	maxSourceText  = 200 // characters of a subject or a message
+	maxSourceNames = 3   // services that SourceText names for one commit, and commits that it names for services
+)
+
+// SourceLine returns a subject or a message as a release records it: one short line of valid UTF-8, without control
+// characters.
+func SourceLine(text string) string {
+	isGap := func(r rune) bool { return unicode.In(r, unicode.White_Space, unicode.Cc, unicode.Bidi_Control) }
+	line := []rune(strings.Join(strings.FieldsFunc(text, isGap), " ")) // invalid bytes become U+FFFD
+	if len(line) > maxSourceText {
+		line = append(line[:maxSourceText-1], '…')
+	}
+	return string(line)
+}
+
+// ServiceSource returns the code that a release's source gives to one service, or nil if that is unknown.
+func ServiceSource(s *api.Source, service string) *api.Source {
+	if s = cmp.Or(s.GetServices()[service], s); s.GetCommit() == "" && s.GetMessage() == "" {
+		return nil
+	}
+	return &api.Source{Commit: s.Commit, Subject: s.Subject, Dirty: s.Dirty, Message: s.Message}
+}
+
+// ShortCommit returns a source's own commit as `git describe --always --dirty` would, or "".
+func ShortCommit(s *api.Source) string {
+	id := s.GetCommit()[:min(7, len(s.GetCommit()))]
+	if s.GetDirty() {
+		id += "-dirty"
+	}
+	return id
+}
+
+// SourceText describes a source in a line, such as `web: 91be004 (Add search); the rest: 3f2a1c9 (Fix the cart)`. It
+// returns "" for nil.
+func SourceText(s *api.Source) string {
+	var texts []string
+	services := map[string][]string{} // by text
+	for _, name := range slices.Sorted(maps.Keys(s.GetServices())) {
+		text := cmp.Or(commitText(s.Services[name]), "unknown")
+		if services[text] == nil {
+			texts = append(texts, text)
+		}
+		services[text] = append(services[text], name)
+	}
+	join := func(all []string, separator string) string {
+		if more := len(all) - maxSourceNames; more > 0 {
+			all = append(all[:maxSourceNames], fmt.Sprintf("%d more", more))
+		}
+		return strings.Join(all, separator)
+	}
+	for i, text := range texts {
+		texts[i] = join(services[text], ", ") + ": " + text
+	}
+	own, others := commitText(s), join(texts, "; ")
+	switch {
+	case own == "" || others == "":
+		return own + others
+	case s.Commit == "":
+		return others + "; " + own
+	}
+	return others + "; the rest: " + own
+}
+
+func commitText(s *api.Source) string {
+	text := ShortCommit(s)
+	if s.GetSubject() != "" {
+		text += " (" + s.Subject + ")"
+	}
+	if s.GetMessage() != "" {
+		text += ` "` + s.Message + `"`
+	}
+	return strings.TrimSpace(text)
+}
+
+// EventText returns the message of an event for people, with the source of its release.
+func EventText(e *api.Event) string {
+	if e.Source == nil {
+		return e.Message
+	}
+	return e.Message + " [" + SourceText(e.Source) + "]"
+}
