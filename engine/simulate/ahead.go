@@ -81,10 +81,11 @@ func Ahead(
 ) (rollouts []*api.PlannedRollout, tasks []*api.PlannedTask, err error) {
 	w := flawless(v, s, now)
 	stack := p.Release.Stack
-	made := map[string]*api.PlannedTask{}
+	made, down := map[string]*api.PlannedTask{}, map[string]bool{}
 	w.planOnly(stack, func(v state.View, deltas []state.Delta) error {
 		for _, d := range deltas {
 			note(v, made, d)
+			noteDown(v, down, d)
 		}
 		return ctx.Err()
 	})
@@ -102,7 +103,9 @@ func Ahead(
 	after := w.State.View()
 	for _, svc := range after.ServicesOf(stack) {
 		if ro := after.Rollout(svc.RolloutId); ro != nil && ro.Release == r.Release {
-			rollouts = append(rollouts, planned(after, ro, w.Now))
+			p := planned(after, ro, w.Now)
+			p.Down = down[svc.Id] && after.Declared(svc.Id) > 0
+			rollouts = append(rollouts, p)
 		}
 	}
 	for _, t := range made {
@@ -195,6 +198,21 @@ func note(v state.View, made map[string]*api.PlannedTask, d state.Delta) {
 	} else if after.Wait != nil {
 		t.Reason = after.Wait.Reason
 	}
+}
+
+// noteDown records the service of a task that was the last one to serve, and no longer does.
+func noteDown(v state.View, down map[string]bool, d state.Delta) {
+	before, _ := d.Before.(*api.Task)
+	after, _ := d.After.(*api.Task)
+	if !state.Serving(before) || state.Serving(after) || down[before.ServiceId] {
+		return
+	}
+	for t := range v.EachTaskOf(before.ServiceId) {
+		if state.Serving(t) {
+			return
+		}
+	}
+	down[before.ServiceId] = true
 }
 
 // promote sends the signals that the stack's rollouts wait for, and reports whether it sent any.

@@ -47,6 +47,36 @@ func TestAheadWithAutoscale(t *testing.T) {
 	}
 }
 
+func TestAheadNamesWhatGoesDown(t *testing.T) {
+	for _, c := range []struct {
+		replicas           int32
+		order, parallelism string
+		want               bool
+	}{
+		{1, api.OrderStartFirst, "1", false},
+		{1, api.OrderStopFirst, "1", true},
+		{2, api.OrderStopFirst, "1", false},
+		{2, api.OrderStopFirst, "2", true},
+	} {
+		p := newPlay()
+		p.Before = stack("web:1", c.replicas)
+		w, err := p.Steady(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		next := stack("web:2", c.replicas).Spec
+		next.Services[0].Update = &api.RolloutPolicy{Order: c.order, Parallelism: c.parallelism}
+		put := &api.PutRelease{
+			BaseRelease: 1, Release: &api.Release{Stack: next.Name, Spec: next},
+			Versions: map[string]string{"web": spec.Version(next.Services[0].Task)},
+		}
+		rollouts, _, err := simulate.Ahead(t.Context(), w.State.View(), put, simtest.Rolling{}, w.Now)
+		if err != nil || len(rollouts) != 1 || rollouts[0].Down != c.want {
+			t.Errorf("%+v: %v, %v", c, rollouts, err)
+		}
+	}
+}
+
 // BenchmarkAhead simulates an update of a service's image; `orch run` waits for that.
 func BenchmarkAhead(b *testing.B) {
 	for _, replicas := range []int32{100, 300, 1000} {

@@ -62,6 +62,19 @@ func PrintPlan(out io.Writer, p *api.Plan) {
 		printPlannedRollout(out, r, orderReason(p.Spec, r.Service))
 	}
 	printPlacement(out, p.Tasks)
+	if lines := downtimes(p); len(lines) > 0 {
+		fmt.Fprintf(out, "\n%s\n", strings.Join(lines, "\n"))
+	}
+}
+
+// downtimes returns a sentence for each service that a plan takes down for a while.
+func downtimes(p *api.Plan) (lines []string) {
+	for _, r := range p.Rollouts {
+		if r.Down {
+			lines = append(lines, fmt.Sprintf("Service %s will be down until its new version is ready.", r.Service))
+		}
+	}
+	return lines
 }
 
 // printReferences prints what a stack uses of others, and which of its services do.

@@ -101,8 +101,8 @@ func commentLine(text string) string {
 }
 
 func problemLines(p *api.Plan) (lines []string) {
-	for _, broken := range p.Broken {
-		lines = append(lines, "! "+broken)
+	for _, problem := range slices.Concat(p.Broken, downtimes(p)) {
+		lines = append(lines, "! "+problem)
 	}
 	for _, r := range p.Rollouts {
 		if r.Outcome != "" && r.Outcome != api.OutcomeSucceeded {
