@@ -24,6 +24,9 @@ func (s *Server) RollbackStack(
 		d, err = s.drafts().Rollback(ctx, r.Msg.Stack, r.Msg.Release)
 	}
 	if err == nil {
+		err = d.SetPace(s.Store.View(), r.Msg.Pace)
+	}
+	if err == nil {
 		err = s.checkImages(ctx, d)
 	}
 	if err != nil {
@@ -47,6 +50,9 @@ func (s *Server) RollbackService(
 	ctx context.Context, r *connect.Request[api.RollbackServiceRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
 	d, err := s.drafts().RollbackService(ctx, r.Msg.Service)
+	if err == nil {
+		err = d.SetPace(s.Store.View(), r.Msg.Pace)
+	}
 	if err == nil {
 		err = s.checkImages(ctx, d)
 	}

@@ -68,7 +68,7 @@ func (s *Server) drafts() *draft.Builder {
 func unconfirmed(d *draft.Draft) *api.ApplyResponse {
 	return &api.ApplyResponse{
 		Stack: d.Release.Stack, Release: d.Base, Changes: d.Changes, Volumes: d.Volumes, Unconfirmed: true,
-		Source: d.Release.Source,
+		Source: d.Release.Source, Pace: d.Release.Pace,
 	}
 }
 
@@ -77,6 +77,7 @@ func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[
 	out := &api.ApplyResponse{
 		Stack: d.Release.Stack, Release: d.Base, Changes: d.Changes, Images: d.Images,
 		Warnings: slices.Concat(d.Warnings, d.Broken), Stopped: d.KeepStopped, Volumes: d.Volumes,
+		Pace: d.Release.Pace,
 	}
 	if v := s.Store.View(); !d.IsNeeded(v) && !d.IsRetry(v) && !d.IsRenewal() {
 		return connect.NewResponse(out), nil

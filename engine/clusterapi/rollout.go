@@ -25,12 +25,12 @@ func (s *Server) SignalRollout(
 		return nil, notFound(v, "service", r.Msg.Service)
 	}
 	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_SignalRollout{SignalRollout: &api.SignalRollout{
-		ServiceId: r.Msg.Service, Signal: r.Msg.Signal, By: ca.From(ctx).ID,
+		ServiceId: r.Msg.Service, Signal: r.Msg.Signal, By: ca.From(ctx).ID, Full: r.Msg.Full,
 	}}})
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&api.SignalRolloutResponse{}), nil
+	return connect.NewResponse(&api.SignalRolloutResponse{Full: r.Msg.Full}), nil
 }
 
 // WatchRollout sends the status of a service's newest rollout after each change, until the service

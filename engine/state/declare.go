@@ -24,6 +24,8 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	current := w.Rollout(old.GetRolloutId())
 	d := classifyDeclaration(old, current, s, version, stopped, w.set >= judgesAll)
 	d.rerun = !d.fresh && !d.newVersion && !d.scheduled && !d.onDemand && w.retriesRun(r, old)
+	pace := PaceOf(r, s.Name)
+	d.overtakes = pace != "" && !d.fresh && !w.Settled(old) && (d.begun || d.stalled || d.sameTarget)
 	u := decideUpdate(d)
 	if u.kind == createRow {
 		w.createService(r, old, s, version, stopped)
@@ -36,29 +38,34 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	switch u.kind {
 	case replaceJob:
 		svc.Spec, svc.Version, svc.Release, svc.UpdatedAt = s, version, r.Number, w.now
+		svc.Tolerated = old.Tolerated && !d.newVersion
 		w.noteSchedule(old, svc)
 		if d.rerun {
 			setRunVersion(svc, "")
 		}
 	case joinRollout:
 		ro := shallowRollout(current)
-		ro.To, ro.Release = s, r.Number
+		ro.To, ro.Release, ro.Kept = s, r.Number, false
 		w.put(rolloutTable, ro)
 		if d.begun { // otherwise the service gets the spec when the rollout begins
 			svc.Spec, svc.Release, svc.UpdatedAt = s, r.Number, w.now
 		}
 	case startRollout:
+		w.stopShielded(old, current)
 		w.endRollout(old, api.OutcomeSuperseded, phrase.NewerRelease)
 		ro := w.newRollout(r, s, version)
 		ro.FromVersion, ro.From = rollbackTarget(old, current, d)
 		if !d.unproven {
 			ro.From = w.keepRunning(old, ro.From)
 		}
+		if pace != "" {
+			w.aimAtWhatRan(ro, old, current)
+		}
 		svc.RolloutId = ro.Id
 		w.put(rolloutTable, ro)
 	case adoptRollout:
 		ro := shallowRollout(current)
-		ro.Release, svc.Release = r.Number, r.Number
+		ro.Release, ro.Kept, svc.Release = r.Number, false, r.Number
 		w.put(rolloutTable, ro)
 	case setSpec:
 		svc.Spec, svc.Release, svc.UpdatedAt = s, r.Number, w.now
@@ -122,11 +129,15 @@ func (w *writer) newRollout(r *api.Release, s *api.ServiceSpec, version string) 
 	if len(s.Update.GetSnapshot()) > 0 {
 		ops = 2 // see rollout.APIVersion
 	}
-	return &api.Rollout{
+	ro := &api.Rollout{
 		Id: RolloutID(id, w.rolloutNumber(id)), ServiceId: id, Release: r.Number, ToVersion: version, To: s,
 		Policy: s.Update, CreatedAt: w.now, Phase: api.PhaseForward, BundleHash: r.BundleHash, ApiVersion: ops,
 		ParamsJson: r.ParamsJson,
 	}
+	if pace := PaceOf(r, s.Name); skipsStrategy(pace) {
+		ro.Policy, ro.Plain, ro.Hurried = RollbackPolicy(s), true, pace == api.PaceNow
+	}
+	return ro
 }
 
 // createService creates a service, or creates it again in the place of old.
@@ -141,6 +152,7 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 	if old != nil { // declared again before its last task has ended
 		svc.CreatedAt, svc.Run, svc.Addresses = old.CreatedAt, old.Run, old.Addresses
 		svc.DeclaredRun, svc.EndedRuns = old.DeclaredRun, old.EndedRuns
+		svc.Tolerated = old.Tolerated && old.Version == version
 		w.noteSchedule(old, svc)
 		if !old.Removed && !stopped {
 			svc.StableSpec, svc.StableVersion, svc.StableRelease = old.StableSpec, old.StableVersion, old.StableRelease
@@ -159,7 +171,8 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 		}
 	}
 	snapshots := len(s.Update.GetSnapshot()) > 0 && w.HasVolumes(r.Stack)
-	if !stopped && s.Mode != api.ModeJob && (snapshots || len(s.Update.GetBefore())+len(s.Update.GetAfter()) > 0) {
+	hasJobs := len(s.Update.GetBefore())+len(s.Update.GetAfter()) > 0
+	if !stopped && s.Mode != api.ModeJob && (snapshots || hasJobs) && !skipsStrategy(PaceOf(r, s.Name)) {
 		ro := w.newRollout(r, s, version)
 		svc.RolloutId = ro.Id
 		w.put(rolloutTable, ro)

@@ -25,6 +25,7 @@ type declaration struct {
 	sameTarget bool // that rollout leads to the declared version
 	stalled    bool // that rollout is halted or has failed
 	rolledOut  bool // that rollout has succeeded
+	overtakes  bool // the release is a rollback, and the service's rollout is unfinished in either direction
 
 	judged   bool // the command set is judgesAll or later
 	unproven bool // no release with this service has succeeded yet
@@ -65,6 +66,9 @@ func decideUpdate(d declaration) update {
 		return update{kind: createRow, action: api.ActionCreate}
 	case d.job:
 		return update{kind: replaceJob, action: jobAction(d)}
+	case d.overtakes:
+		// That rollout may lead to the same version, but at a pace of its own [rollback_overtakes].
+		return update{kind: startRollout, action: api.ActionRollout}
 	case d.open && d.sameTarget && !retry:
 		// The service is scaled, or another one is changed, in the middle of a rollout. The service has the version
 		// already, so the release would succeed at once, while that rollout can still fail [release_joins_a_rollout].

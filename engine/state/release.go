@@ -81,11 +81,11 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 			return err
 		}
 	}
-	queued := false
+	queued, mayWait := false, !st.Stopped && !st.Removed && !TakesDataBack(r) && r.Pace == ""
 	for _, other := range w.Releases(r.Stack) {
 		switch {
 		case other.Outcome != "":
-		case !st.Stopped && !st.Removed && other.Phase != api.PhaseQueued && w.queuesOthers(other) && !TakesDataBack(r):
+		case mayWait && other.Phase != api.PhaseQueued && w.queuesOthers(other):
 			queued = true
 		default:
 			w.endRelease(other, api.OutcomeSuperseded, phrase.NewerRelease)
@@ -126,7 +126,11 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 	declared := map[string]bool{}
 	for _, s := range r.Spec.Services {
 		declared[s.Name] = true
-		if action := w.putService(r, s, versions[s.Name], stopped); action != "" {
+		action := w.putService(r, s, versions[s.Name], stopped)
+		if s.Mode == api.ModeJob && PaceOf(r, s.Name) != "" {
+			action = w.rollBackJob(r, s.Name, action)
+		}
+		if action != "" {
 			r.Steps = append(r.Steps, &api.ReleaseStep{Service: s.Name, Action: action})
 		}
 	}
@@ -146,6 +150,7 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 		w.stopOutgoing(r)
 	}
 	order(r)
+	w.proveImagesFirst(r)
 	for _, step := range r.Steps {
 		if step.Action == api.ActionChange {
 			step.State = api.StepDone
@@ -200,6 +205,7 @@ func (w *writer) forgetReleases(stack string) {
 	needed := map[uint64]bool{w.Stack(stack).GetStableRelease(): true}
 	for _, s := range w.ServicesOf(stack) {
 		needed[s.Release], needed[s.StableRelease], needed[w.Rollout(s.RolloutId).GetRelease()] = true, true, true
+		needed[w.Rollout(s.RolloutId).GetFromRelease()] = true
 	}
 	all := w.Releases(stack)
 	for i, r := range all {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -91,6 +92,9 @@ func (w *writer) advance(a *api.RolloutAdvance) {
 	if a.Outcome != "" {
 		r.Outcome, r.EndedAt = a.Outcome, w.now
 	}
+	if a.Keep {
+		w.keep(r)
+	}
 	if a.Phase == api.PhaseRollback && r.Phase != api.PhaseRollback {
 		w.rollBack(r, reason)
 	} else {
@@ -149,15 +153,19 @@ func (w *writer) rollBack(old *api.Rollout, reason *api.Phrase) {
 	r.Phase, r.Outcome, r.EndedAt = api.PhaseRollback, "", nil
 	r.Reason, r.ReasonPhrase = w.stored(reason)
 	r.Generation++
-	r.Deadline = nil
+	r.Deadline, r.Hurried, r.Kept = nil, false, false
+	r.HasRun = w.set >= PacesRollbacks && (old.Outcome == api.OutcomeSucceeded ||
+		len(old.FailedTasks) == 0 && w.servesEverywhere(w.Service(r.ServiceId), r.ToVersion))
 	if len(r.Journal) == 0 {
 		r.Outcome, r.EndedAt = api.OutcomeRolledBack, w.now
 		w.put(rolloutTable, r)
 		return
 	}
-	if n := len(r.Journal); r.Journal[n-1].EndedAt == nil {
-		op := proto.CloneOf(r.Journal[n-1])
-		op.EndedAt = w.now
+	// Both directions of a plain rollout have the same ops, so its journal must show where it has turned.
+	n := len(r.Journal)
+	if last := r.Journal[n-1]; last.EndedAt == nil || r.Plain && last.Kind != api.OpFail {
+		op := proto.CloneOf(last)
+		op.EndedAt = cmp.Or(op.EndedAt, w.now)
 		op.Reason, op.ReasonPhrase = w.stored(phrase.RolloutRolledBack)
 		r.Journal[n-1] = op
 	}
@@ -170,9 +178,7 @@ func (w *writer) rollBack(old *api.Rollout, reason *api.Phrase) {
 	svc.Spec, svc.Version, svc.UpdatedAt = r.From, r.FromVersion, w.now
 	w.noteSchedule(w.Service(svc.Id), svc) // it may have been a job
 	w.keepCount(w.Service(svc.Id), svc)
-	if svc.StableRelease > 0 {
-		svc.Release = svc.StableRelease
-	}
+	svc.Release = cmp.Or(r.FromRelease, svc.StableRelease, svc.Release)
 	w.put(serviceTable, svc)
 }
 
@@ -220,6 +226,9 @@ func (w *writer) signalRollout(s *api.SignalRollout) error {
 	}
 	notNow := func() error { return cannot("it " + phrase.Outcome(old.Outcome)) }
 	rel := w.Release(svc.Stack, old.Release)
+	if s.Full && s.Signal != api.SignalPromote {
+		return cannot("only a promotion can be full")
+	}
 	switch s.Signal {
 	case api.SignalPause:
 		if old.Outcome != "" {
@@ -237,7 +246,7 @@ func (w *writer) signalRollout(s *api.SignalRollout) error {
 		} else {
 			dropOpen(r)
 		}
-		if r.Phase != api.PhaseRollback {
+		if r.Phase != api.PhaseRollback && !r.Kept {
 			r.Reason, r.ReasonPhrase = "", nil
 		}
 	case api.SignalRetry:
@@ -264,7 +273,19 @@ func (w *writer) signalRollout(s *api.SignalRollout) error {
 		w.rollBack(r, phrase.AbortedBy(s.By))
 		return nil
 	default:
-		return w.promote(svc, r, s)
+		switch {
+		case !s.Full:
+			return w.promote(svc, r, s)
+		case Halted(old):
+			return cannot("it " + phrase.Outcome(old.Outcome) + "; run `orch rollout resume " + svc.Id + "` first")
+		case old.Outcome != "":
+			return notNow()
+		case old.Phase == api.PhaseRollback:
+			return cannot("it is being rolled back; `orch rollback " + svc.Stack + " --now` speeds that up")
+		}
+		r.Hurried = true
+		w.put(rolloutTable, r)
+		return nil
 	}
 	r.Outcome, r.EndedAt = "", nil
 	w.setDeadline(r)
@@ -275,7 +296,7 @@ func (w *writer) signalRollout(s *api.SignalRollout) error {
 
 // startOver restarts a rollout from its first op.
 func startOver(r *api.Rollout) {
-	r.Journal, r.FailedTasks = nil, nil
+	r.Journal, r.FailedTasks, r.Hurried = nil, nil, r.Hurried && r.Plain
 	r.Generation++
 }
 

@@ -12,85 +12,6 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// order sets the predecessors of each step of a release: a service follows those that it depends
-// on or runs near, also through ones that don't change. New services needn't wait for one another,
-// as their tasks do so more precisely, unless max_parallel is set.
-func order(r *api.Release) {
-	steps := map[string]*api.ReleaseStep{}
-	for _, s := range r.Steps {
-		steps[s.Service] = s
-	}
-	needs := map[string][]string{}
-	for _, s := range r.Spec.Services {
-		needs[s.Name] = spec.Needs(s)
-	}
-	for _, step := range r.Steps {
-		seen := map[string]bool{step.Service: true}
-		var visit func(name string)
-		visit = func(name string) {
-			for _, on := range needs[name] {
-				if seen[on] {
-					continue
-				}
-				seen[on] = true
-				other := steps[on]
-				switch {
-				case other == nil:
-					visit(on)
-				case other.Action == api.ActionChange, other.Action == api.ActionScale,
-					step.Action == api.ActionCreate && other.Action == api.ActionCreate && r.Spec.MaxParallel == 0:
-				default:
-					step.After = append(step.After, on)
-				}
-			}
-		}
-		visit(step.Service)
-		slices.Sort(step.After)
-	}
-}
-
-// Startable returns the steps of a release that may start now: those whose predecessors are done,
-// no more at once than max_parallel. Services are removed last.
-func Startable(r *api.Release) []*api.ReleaseStep {
-	if r.Phase != api.PhaseForward || r.Outcome != "" {
-		return nil
-	}
-	under, waiting, failed := 0, 0, false
-	open := func(service string) bool {
-		s := Step(r, service)
-		return s.GetState() != api.StepDone && !s.GetTolerated()
-	}
-	for _, s := range r.Steps {
-		switch {
-		case s.State == api.StepDone || s.Tolerated:
-		case s.State == api.StepBegun:
-			under++
-		case s.State == api.StepFailed:
-			failed = true
-		}
-		if s.State != api.StepDone && s.State != api.StepFailed && s.Action != api.ActionRemove {
-			waiting++
-		}
-	}
-	if failed && r.Spec.OnFailure != api.OnFailureContinue {
-		return nil
-	}
-	var all []*api.ReleaseStep
-	for _, s := range r.Steps {
-		switch {
-		case s.State != "":
-		case s.Action == api.ActionRemove:
-			if waiting == 0 && !failed {
-				all = append(all, s)
-			}
-		case r.Spec.MaxParallel > 0 && under+len(all) >= int(r.Spec.MaxParallel):
-		case !slices.ContainsFunc(s.After, open):
-			all = append(all, s)
-		}
-	}
-	return all
-}
-
 // Step returns the step of a service in a release, or nil if it has none.
 func Step(r *api.Release, service string) *api.ReleaseStep {
 	if i := StepIndex(r, service); i >= 0 {
@@ -159,7 +80,7 @@ func (w *writer) changeRelease(c *api.ReleaseChange) {
 			continue
 		}
 		step := proto.CloneOf(r.Steps[i])
-		step.State, step.Tolerated, step.Skipped = s.State, s.Tolerated, s.Skipped
+		step.State, step.Tolerated, step.Skipped, step.Kept = s.State, s.Tolerated, s.Skipped, s.Kept
 		step.Reason, step.ReasonPhrase = w.stored(phrase.ReasonOf(s))
 		r.Steps[i] = step
 		switch {
@@ -202,6 +123,11 @@ func (w *writer) endRelease(r *api.Release, outcome string, reason *api.Phrase) 
 			w.share(r.Stack, stable.Spec.Networks)
 		}
 	}
+	for _, step := range r.Steps {
+		if step.Kept {
+			w.markStable(w.Service(spec.ServiceID(r.Stack, step.Service)))
+		}
+	}
 	if outcome != api.OutcomeSucceeded && outcome != api.OutcomeFailed {
 		return
 	}
@@ -219,21 +145,26 @@ func (w *writer) endRelease(r *api.Release, outcome string, reason *api.Phrase) 
 		if outcome == api.OutcomeFailed && unproven(Step(r, old.Name)) {
 			continue
 		}
-		// The specs are compared by value: after a restore they no longer share their memory.
-		if old.StableRelease == old.Release && old.StableVersion == old.Version &&
-			proto.Equal(old.StableSpec, old.Spec) {
-			continue
-		}
-		svc := shallowService(old)
-		svc.StableSpec, svc.StableVersion, svc.StableRelease = svc.Spec, svc.Version, svc.Release
-		w.keepCount(old, svc)
-		w.put(serviceTable, svc)
+		w.markStable(old)
 	}
 	if st := w.Stack(r.Stack); outcome == api.OutcomeSucceeded && st != nil {
 		st = proto.CloneOf(st)
 		st.StableRelease = r.Number
 		w.put(stackTable, st)
 	}
+}
+
+// markStable makes the spec of a service, which may be nil, the one that later releases are rolled back to.
+func (w *writer) markStable(old *api.Service) {
+	// The specs are compared by value: after a restore they no longer share their memory.
+	if old == nil ||
+		old.StableRelease == old.Release && old.StableVersion == old.Version && proto.Equal(old.StableSpec, old.Spec) {
+		return
+	}
+	svc := shallowService(old)
+	svc.StableSpec, svc.StableVersion, svc.StableRelease = svc.Spec, svc.Version, svc.Release
+	w.keepCount(old, svc)
+	w.put(serviceTable, svc)
 }
 
 // unproven reports whether a step of a failed release leaves its service with a spec that isn't known to work.
@@ -262,6 +193,8 @@ func (w *writer) restore(r *api.Release, step *api.ReleaseStep, failed bool) {
 	svc := shallowService(old)
 	ro := w.Rollout(old.RolloutId)
 	switch {
+	case ro.GetKept() && ro.Release == r.Number: // its rollback has been tried
+		return
 	case step.Action == api.ActionRollout && ro != nil && ro.Release == r.Number:
 		if !failed && old.StableSpec != nil {
 			ro = shallowRollout(ro)
@@ -294,6 +227,8 @@ func (w *writer) restore(r *api.Release, step *api.ReleaseStep, failed bool) {
 			old.Version == svc.Version {
 			setRunVersion(svc, svc.Version) // its retry never started, so it stays failed
 		}
+		// A job that a rollback has left failed stays so if this release never ran it.
+		svc.Tolerated = svc.Tolerated || w.set >= PacesRollbacks && old.Version != svc.Version && HasFailedRun(svc)
 		svc.Run = w.restoredRun(svc.Run, svc.Version, r.Number)
 		svc.DeclaredRun = w.restoredRun(svc.DeclaredRun, svc.Version, r.Number)
 	}

@@ -101,7 +101,8 @@ type Draft struct {
 // IsNeeded reports whether committing the draft would do anything: change or start the stack, or retry its release.
 func (d *Draft) IsNeeded(v state.View) bool {
 	isFreed := d.Release.ConfinedTo == "" && v.Release(d.Release.Stack, d.Base).GetConfinedTo() != ""
-	return len(d.Changes) > 0 || d.Base == 0 || d.revive || isFreed || d.switched != nil || stuck(v, d.Release.Stack)
+	return len(d.Changes) > 0 || d.Base == 0 || d.revive || isFreed || d.switched != nil || d.overtakes(v) ||
+		stuck(v, d.Release.Stack)
 }
 
 // Command returns the command that commits the draft in the name of an operator. It has no time yet.

@@ -20,7 +20,14 @@ func earlier(v state.View, stack string) (uint64, error) {
 	refuse := func(format string, args ...any) (uint64, error) {
 		return 0, refusal(Blocked, fmt.Errorf(format, args...))
 	}
-	if newest := v.Release(stack, st.Release); newest.GetOutcome() == api.OutcomeRolledBack {
+	newest := v.Release(stack, st.Release)
+	switch outcome := newest.GetOutcome(); {
+	case outcome == api.OutcomeSucceeded:
+	case newest.GetPace() != "" && v.Release(stack, newest.Repeats) != nil:
+		return newest.Repeats, nil // that rollback isn't through
+	case (outcome == api.OutcomePaused || outcome == api.OutcomeFailed) && declares(current(v, st)) != declares(newest):
+		return st.StableRelease, nil // a part of the newest release runs
+	case outcome == api.OutcomeRolledBack:
 		return refuse("release %d was rolled back: stack %q runs release %d. To go back further, name the release; "+
 			"`orch stack releases %s` lists them", st.Release, stack, st.StableRelease, stack)
 	}

@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -18,6 +19,16 @@ func earlierService(v state.View, id string) (*api.Release, error) {
 	}
 	runs := current(v, v.Stack(svc.Stack))
 	is := serviceHash(runs, svc.Name)
+	newest := v.Release(svc.Stack, v.Stack(svc.Stack).Release)
+	target := v.Release(svc.Stack, cmp.Or(newest.GetOrigins()[svc.Name], newest.GetRepeats()))
+	has := &api.Release{Spec: &api.StackSpec{Services: []*api.ServiceSpec{svc.Spec}}}
+	switch step := state.Step(newest, svc.Name); {
+	case step != nil && state.PaceOf(newest, svc.Name) != "" && newest.Outcome != api.OutcomeSucceeded &&
+		declared(target, svc.Name) != nil:
+		return target, nil // that rollback isn't through
+	case runs != newest && newest.GetPace() == "" && is != "" && serviceHash(has, svc.Name) != is:
+		return runs, nil // a release that didn't succeed has changed the service
+	}
 	until := serviceOrigin(v, runs, svc.Name)
 	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
 		if r.Number < until && r.Outcome == api.OutcomeSucceeded && declared(r, svc.Name) != nil &&

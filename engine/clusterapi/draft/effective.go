@@ -1,6 +1,9 @@
 package draft
 
 import (
+	"slices"
+	"strings"
+
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -44,7 +47,38 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 			s.Services = append(s.Services, svc.Spec)
 		}
 	}
+	for _, svc := range v.ServicesOf(st.Name) {
+		if svc.Release > newest.Number && !svc.Removed {
+			addObjects(s, svc.Spec, v.Release(st.Name, svc.Release).GetSpec())
+		}
+	}
 	return s
+}
+
+// addObjects adds to s what a service uses of the spec of a later release, which has changed it but didn't succeed.
+func addObjects(s *api.StackSpec, svc *api.ServiceSpec, from *api.StackSpec) {
+	for _, name := range svc.Task.GetNetworks() {
+		s.Networks = with(s.Networks, from.GetNetworks(), name)
+	}
+	for _, m := range svc.Task.GetMounts() {
+		s.Volumes = with(s.Volumes, from.GetVolumes(), m.Source)
+	}
+	for _, ref := range svc.Task.GetSecrets() {
+		s.Secrets = with(s.Secrets, from.GetSecrets(), ref.Name)
+	}
+	for _, ref := range svc.Task.GetConfigs() {
+		s.Configs = with(s.Configs, from.GetConfigs(), ref.Name)
+	}
+}
+
+// with returns a copy of a sorted list that has the object of that name from others, if there is one.
+func with[T interface{ GetName() string }](list, others []T, name string) []T {
+	isIt := func(x T) bool { return x.GetName() == name }
+	if i := slices.IndexFunc(others, isIt); i >= 0 {
+		list = append(slices.DeleteFunc(slices.Clone(list), isIt), others[i])
+		slices.SortFunc(list, func(a, b T) int { return strings.Compare(a.GetName(), b.GetName()) })
+	}
+	return list
 }
 
 // keepGenerations keeps a release from undoing `orch service restart`.

@@ -2,6 +2,8 @@ package reconcile
 
 import (
 	"cmp"
+	"math"
+	"slices"
 	"strings"
 
 	"orch/engine/api"
@@ -21,11 +23,14 @@ func (s *service) weigh(slots []*api.Slot) {
 	n := len(slots) + s.quiet.all
 	out, extra, beside := s.quiet.out, 0, 0
 	wanted := map[string]bool{}
+	isRushing := state.IsRushingBack(s.view.Rollout(s.svc.RolloutId))
+	isAway := func(t *api.Task) bool { return state.Live(t) && s.away(t) }
 	for _, slot := range slots {
 		wanted[slot.Id] = true
 		living, serves := s.count(slot.Id)
 		beside += max(living-1, 0)
-		if s.svc.Spec.GetUpdate().GetMinAvailable() == "" && s.view.IsExcess(s.svc, s.tasks[slot.Id]) {
+		if s.svc.Spec.GetUpdate().GetMinAvailable() == "" &&
+			(s.view.IsExcess(s.svc, s.tasks[slot.Id]) || isRushing && slices.ContainsFunc(s.tasks[slot.Id], isAway)) {
 			continue // it is no part of the one batch that may be down
 		}
 		if !serves && (living > 0 || slot.Version != "" && !s.completed(slot)) {
@@ -74,7 +79,7 @@ func (s *service) minAvailable(n int) int {
 		return n
 	}
 	parallelism := p.GetParallelism()
-	if r := s.view.Rollout(s.svc.RolloutId); r != nil && r.Outcome == "" && r.Phase == api.PhaseRollback {
+	if r := s.view.Rollout(s.svc.RolloutId); state.IsGoingBack(r) && r.Outcome == "" {
 		parallelism = cmp.Or(s.svc.Spec.GetRollback().GetParallelism(), parallelism)
 	}
 	size, err := spec.BatchSize(parallelism, n)
@@ -84,10 +89,13 @@ func (s *service) minAvailable(n int) int {
 	return max(n-size, 0)
 }
 
-// maxSurge returns how many tasks may run beside n slots: max_surge, or else n.
+// maxSurge returns how many tasks may run beside n slots: max_surge, or else n. Only an operator overrides it.
 func (s *service) maxSurge(n int) int {
 	text := s.svc.Spec.GetUpdate().GetMaxSurge()
-	if text == "" {
+	switch {
+	case state.IsRushingBack(s.view.Rollout(s.svc.RolloutId)):
+		return math.MaxInt32
+	case text == "":
 		return n
 	}
 	most, err := spec.Amount(text, n)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -119,7 +120,8 @@ func (s *service) onProbation(slot *api.Slot) bool {
 		return false
 	}
 	op := r.Journal[n-1]
-	if op.Kind != api.OpWaitHealthy || op.EndedAt != nil || op.Duration.AsDuration() <= 0 {
+	if op.Kind != api.OpWaitHealthy || op.EndedAt != nil || op.Duration.AsDuration() <= 0 || r.Hurried ||
+		rollout.IsConfirmation(op) {
 		return false
 	}
 	if s.monitored == nil {

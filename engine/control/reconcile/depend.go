@@ -35,6 +35,8 @@ func (s *service) dependency(d *api.Dependency, first bool) *api.Phrase {
 		return phrase.DependencyMissing
 	case other.Stack != s.svc.Stack && s.view.Stack(other.Stack).GetStopped():
 		return phrase.DependencyStopped(other.Stack)
+	case other.Spec.Mode == api.ModeJob && s.goesWithout(other):
+		return s.sleepsBehind(other, map[string]bool{})
 	case other.Spec.Mode == api.ModeJob:
 		return cmp.Or(jobLacks(other, d.Condition), s.sleepsBehind(other, map[string]bool{}))
 	case state.IsAsleep(other):
@@ -104,6 +106,13 @@ func completedSlots(v state.View, svc *api.Service) (n int, first string) {
 		}
 	}
 	return n, first
+}
+
+// goesWithout reports whether a rollback lets the service start although a job isn't done.
+func (s *service) goesWithout(job *api.Service) bool {
+	pace := state.PaceOf(s.view.Release(s.svc.Stack, s.svc.Release), s.svc.Name)
+	return pace == api.PaceNow && s.svc.Spec.Mode != api.ModeJob ||
+		(pace != "" || job.Tolerated) && state.HasFailedRun(job)
 }
 
 func jobLacks(job *api.Service, condition string) *api.Phrase {

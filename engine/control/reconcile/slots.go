@@ -125,7 +125,9 @@ func (s *service) newSlot(id, key string, old *api.Slot) *api.Slot {
 	r := s.view.Rollout(s.svc.RolloutId)
 	if !s.view.Settled(s.svc) && r.Phase == api.PhaseForward && r.Outcome != api.OutcomeFailed {
 		slot.Version = r.FromVersion
-		if s.isWokenBy(r) {
+		if r.Plain {
+			slot.Version = r.ToVersion
+		} else if s.isWokenBy(r) {
 			slot.Version = ""
 		}
 	}

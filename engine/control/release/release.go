@@ -77,7 +77,8 @@ type plan struct {
 // forward records which steps have ended, starts those that may start now, and ends the release, or
 // rolls it back.
 func (p *plan) forward(changed []string) {
-	next := &api.Release{Phase: api.PhaseForward, Spec: p.r.Spec}
+	next := &api.Release{Phase: api.PhaseForward, Spec: p.r.Spec, Pace: p.r.Pace, Origins: p.r.Origins}
+	onFailure := state.OnFailure(p.r)
 	due := make(map[string]bool, len(changed))
 	for _, name := range changed {
 		due[name] = true
@@ -92,7 +93,7 @@ func (p *plan) forward(changed []string) {
 		next.Steps = append(next.Steps, s)
 	}
 	p.giveUp(next)
-	if p.r.Spec.OnFailure == api.OnFailureContinue {
+	if onFailure == api.OnFailureContinue {
 		p.skip(next)
 	}
 	for _, s := range state.Startable(next) {
@@ -101,6 +102,7 @@ func (p *plan) forward(changed []string) {
 	}
 	under, waiting := 0, 0
 	var failed, tolerated *api.ReleaseStep
+	var notes *api.Phrase
 	for _, s := range next.Steps {
 		switch s.State {
 		case api.StepBegun:
@@ -116,30 +118,49 @@ func (p *plan) forward(changed []string) {
 				failed = s
 			}
 		default: // it is done
+			if note := phrase.ReasonOf(s); note != nil {
+				notes = phrase.And(notes, note)
+			}
 		}
 	}
 	switch {
 	case failed == nil && under+waiting > 0:
 	case failed == nil && tolerated == nil:
-		p.out.Outcome = api.OutcomeSucceeded
+		p.out.Outcome, p.out.ReasonPhrase = api.OutcomeSucceeded, notes
 	case failed == nil:
-		p.out.Outcome, p.out.ReasonPhrase = api.OutcomeFailed, failure(tolerated)
-	case p.r.Spec.OnFailure == api.OnFailureContinue || p.r.Spec.OnFailure == api.OnFailurePause ||
-		p.stack.StableRelease == 0 || p.takesDataBack():
-		if under > 0 || p.r.Spec.OnFailure == api.OnFailureContinue && waiting > 0 && !onlyRemovals(next) {
+		p.out.Outcome, p.out.ReasonPhrase = api.OutcomeFailed, p.failure(tolerated)
+	case !p.isUndoneOnFailure():
+		if under > 0 || onFailure == api.OnFailureContinue && waiting > 0 && !onlyRemovals(next) {
 			return
 		}
-		p.out.Outcome, p.out.ReasonPhrase = api.OutcomeFailed, failure(failed)
-		if p.r.Spec.OnFailure == api.OnFailurePause && waiting > 0 {
+		p.out.Outcome, p.out.ReasonPhrase = api.OutcomeFailed, p.failure(failed)
+		if onFailure == api.OnFailurePause && waiting > 0 {
 			p.out.Outcome = api.OutcomePaused
 		}
 	default:
-		p.out.Phase, p.out.ReasonPhrase = api.PhaseRollback, failure(failed)
+		p.out.Phase, p.out.ReasonPhrase = api.PhaseRollback, p.failure(failed)
 	}
 }
 
 // failure returns why a step fails its release.
-func failure(s *api.ReleaseStep) *api.Phrase { return phrase.StepFailed(s.Service, phrase.ReasonOf(s)) }
+func (p *plan) failure(s *api.ReleaseStep) *api.Phrase {
+	if p.rollsBack(s.Service) && !p.takesDataBack() {
+		return phrase.CannotGoBack(s.Service, phrase.ReasonOf(s))
+	}
+	return phrase.StepFailed(s.Service, phrase.ReasonOf(s))
+}
+
+// rollsBack reports whether the release is an operator's rollback of a service.
+func (p *plan) rollsBack(service string) bool { return state.PaceOf(p.r, service) != "" }
+
+// rollout returns the rollout of a step, or nil if it has none.
+func (p *plan) rollout(s *api.ReleaseStep) *api.Rollout {
+	ro := p.view.Rollout(p.view.Service(spec.ServiceID(p.r.Stack, s.Service)).GetRolloutId())
+	if ro.GetRelease() != p.r.Number {
+		return nil
+	}
+	return ro
+}
 
 // failing reports whether a service of a stack's first release fails, but may recover: others,
 // which it may need without declaring it, are still starting.
@@ -186,6 +207,8 @@ func isStalled(r *api.Release, service string) bool {
 		return slices.ContainsFunc(s.After, func(on string) bool {
 			return !state.Step(r, on).GetTolerated() && isStalled(r, on)
 		})
+	case state.PaceOf(r, service) != "" && s.Action == api.ActionRollout: // if it fails, the version that ran serves
+		return false
 	default:
 		return s.State == api.StepFailed || failing(s) || s.State == api.StepBegun && blocked(r, s)
 	}
@@ -204,7 +227,7 @@ func (p *plan) skip(next *api.Release) {
 		for i, s := range next.Steps {
 			on := slices.IndexFunc(s.After, func(on string) bool {
 				before := state.Step(next, on)
-				return before.GetState() == api.StepFailed && !before.Tolerated
+				return before.GetState() == api.StepFailed && !before.Tolerated && !p.rollsBack(on)
 			})
 			if s.State == "" && on >= 0 {
 				next.Steps[i] = p.put(s, api.StepFailed, phrase.DependencyFailed(s.After[on]))
@@ -225,10 +248,34 @@ func (p *plan) put(s *api.ReleaseStep, state string, why *api.Phrase) *api.Relea
 
 // tolerated reports whether a step's rollout has failed under the policy to continue nevertheless.
 func (p *plan) tolerated(s *api.ReleaseStep) bool {
-	ro := p.view.Rollout(p.view.Service(spec.ServiceID(p.r.Stack, s.Service)).GetRolloutId())
-	n := len(ro.GetJournal())
-	return ro.GetRelease() == p.r.Number && n > 0 && ro.Journal[n-1].Kind == api.OpFail &&
-		ro.Journal[n-1].Policy == api.OnFailureContinue
+	journal := p.rollout(s).GetJournal()
+	n := len(journal)
+	return n > 0 && journal[n-1].Kind == api.OpFail && journal[n-1].Policy == api.OnFailureContinue
+}
+
+// judgeSucceeded is judge for a rollout that has succeeded.
+func (p *plan) judgeSucceeded(ro *api.Rollout) (string, *api.Phrase) {
+	if ro.Kept {
+		why := phrase.ReasonOf(ro)
+		if p.isUndoneOnFailure() { // it then names the kept services itself
+			_, why = phrase.SplitKept(why)
+		}
+		return api.StepFailed, why
+	}
+	var notes *api.Phrase
+	for _, op := range ro.Journal {
+		if op.Engine && op.Kind == api.OpRun && !op.Ok && !ro.Plain {
+			notes = phrase.And(notes, phrase.ToleratedInRollback(phrase.ReasonOf(op)))
+		}
+	}
+	return api.StepDone, notes
+}
+
+// isUndoneOnFailure reports whether the release is rolled back if one of its steps fails.
+func (p *plan) isUndoneOnFailure() bool {
+	policy := state.OnFailure(p.r)
+	return policy != api.OnFailureContinue && policy != api.OnFailurePause && p.stack.StableRelease > 0 &&
+		!p.takesDataBack()
 }
 
 // judge returns the new state of a step in progress, and why it fails.
@@ -243,7 +290,7 @@ func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
 	if ro := p.view.Rollout(svc.RolloutId); ro != nil && ro.Release == p.r.Number {
 		switch ro.Outcome {
 		case api.OutcomeSucceeded:
-			return api.StepDone, nil
+			return p.judgeSucceeded(ro)
 		case api.OutcomeRolledBack, api.OutcomeFailed:
 			return api.StepFailed, phrase.ReasonOf(ro)
 		default:
@@ -260,7 +307,12 @@ func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
 		return api.StepBegun, nil // they count as ready until they have stopped
 	}
 	is := status.Progress(p.view, svc, p.now)
+	hasJobFailed := svc.Spec.Mode == api.ModeJob && (is.Failed || svc.Tolerated && is.State == api.ServiceFailed)
 	switch {
+	case hasJobFailed && p.rollsBack(s.Service):
+		return api.StepDone, phrase.ToleratedInRollback(phrase.NamedJobFailed(s.Service, phrase.Quote(is.Reason)))
+	case hasJobFailed && svc.Tolerated: // a playbook has run it again
+		return api.StepFailed, phrase.Quote(is.Reason)
 	case is.MonitoredUntil != nil:
 		p.wake[s.Service] = is.MonitoredUntil.AsTime()
 	case is.Converged:
@@ -274,72 +326,6 @@ func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
 }
 
 func (p *plan) takesDataBack() bool { return state.TakesDataBack(p.r) }
-
-// back restores the steps whose successors have been restored.
-func (p *plan) back() {
-	next := &api.Release{Steps: slices.Clone(p.r.Steps)}
-	for i, s := range next.Steps {
-		if s.State != api.StepRestoring {
-			continue
-		}
-		state, why := p.restored(s)
-		switch {
-		case state == "stuck":
-			p.out.Outcome, p.out.ReasonPhrase = api.OutcomePaused, phrase.StepFailed(s.Service, why)
-			return
-		case state != s.State:
-			next.Steps[i] = p.put(s, state, why)
-		}
-	}
-	open, needed := false, map[string]bool{} // by steps that are still to be restored
-	need := func(s *api.ReleaseStep) {
-		for _, on := range s.After {
-			needed[on] = needed[on] || s.State != api.StepRestored && s.State != ""
-		}
-	}
-	for _, s := range next.Steps {
-		need(s)
-	}
-	for i, s := range next.Steps {
-		if s.State == api.StepRestored {
-			continue
-		}
-		open = true
-		if s.State != api.StepRestoring && !needed[s.Service] {
-			next.Steps[i] = p.put(s, api.StepRestoring, nil)
-			need(next.Steps[i])
-		}
-	}
-	if !open && len(snapshot.Rewinding(p.view, p.r.Stack)) == 0 {
-		p.out.Outcome, p.out.ReasonPhrase = api.OutcomeRolledBack, phrase.ReasonOf(p.r)
-	}
-}
-
-// restored returns whether a step has been undone.
-func (p *plan) restored(s *api.ReleaseStep) (state string, why *api.Phrase) {
-	svc := p.view.Service(spec.ServiceID(p.r.Stack, s.Service))
-	if svc == nil || svc.Removed {
-		if svc != nil && len(p.view.TasksOf(svc.Id)) > 0 {
-			return api.StepRestoring, nil
-		}
-		return api.StepRestored, nil
-	}
-	if s.Action == api.ActionReload && status.Progress(p.view, svc, p.now).State == api.ServiceReloading {
-		return api.StepRestoring, nil
-	}
-	ro := p.view.Rollout(svc.RolloutId)
-	if ro == nil || ro.Release != p.r.Number || s.Action != api.ActionRollout {
-		return api.StepRestored, nil
-	}
-	switch ro.Outcome {
-	case "":
-		return api.StepRestoring, nil
-	case api.OutcomePaused, api.OutcomeFailed, api.OutcomeNeedsOperator:
-		return "stuck", phrase.ReasonOf(ro)
-	default:
-		return api.StepRestored, nil
-	}
-}
 
 // Text returns the progress of a release: "2 of 5 services done, web under way".
 func Text(r *api.Release) string {

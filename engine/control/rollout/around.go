@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
+	"orch/engine/state"
 )
 
 // The engine adds ops of its own to each strategy, which the strategy doesn't
@@ -21,9 +22,17 @@ func (s *step) jobs(journal []*api.Op, names []string) *api.Op {
 		switch {
 		case i < 0:
 			return &api.Op{Kind: api.OpRun, Text: name, Engine: true}
-		case !journal[i].Ok:
+		case !journal[i].Ok && s.rollbackRelease() == nil:
 			return &api.Op{Kind: api.OpFail, Policy: s.onFailure(), Reason: journal[i].Reason, Engine: true}
 		}
+	}
+	return nil
+}
+
+// rollbackRelease returns the rollout's release if that rolls its service back, or nil.
+func (s *step) rollbackRelease() *api.Release {
+	if rel := s.view.Release(s.svc.Stack, s.r.Release); state.PaceOf(rel, s.svc.Name) != "" {
+		return rel
 	}
 	return nil
 }
@@ -63,6 +72,9 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 		if op.Duration == nil {
 			op.Duration = durationpb.New(0)
 		}
+		return op
+	}
+	if op := s.confirm(journal); op != nil && s.r.Hurried {
 		return op
 	}
 	if op := s.jobs(journal, s.r.Policy.GetAfter()); op != nil {

@@ -29,6 +29,9 @@ func (s *step) after(op *api.Op, from time.Time, d time.Duration) time.Time {
 // due returns when op's duration has passed since from. An op with hours always ends within them: if there
 // was no leader at that time, it is due now or when its hours start again.
 func (s *step) due(op *api.Op, from time.Time) time.Time {
+	if s.skipsDuration(op) {
+		return from
+	}
 	at := s.after(op, from, op.Duration.AsDuration())
 	if op.During != "" && at.Before(s.now) {
 		return s.after(op, s.now, 0)
@@ -41,5 +44,8 @@ func (s *step) limit(op *api.Op, t *api.Task, from time.Time) time.Time {
 	if op.Timeout != nil {
 		return from.Add(op.Timeout.AsDuration())
 	}
-	return s.after(op, from, op.Duration.AsDuration()).Add(healthyWithin + s.startPeriod(t))
+	if !s.r.Hurried {
+		from = s.after(op, from, op.Duration.AsDuration())
+	}
+	return from.Add(healthyWithin + s.startPeriod(t))
 }

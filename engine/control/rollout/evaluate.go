@@ -40,6 +40,10 @@ func (s *step) evaluate(open *api.Op) (wake time.Time) {
 		op.Reason, op.ReasonPhrase = reason, nil
 		s.out.End = op
 	}
+	if s.skips(op) {
+		over(true, "skipped by a full promotion")
+		return time.Time{}
+	}
 	switch op.Kind {
 	case api.OpBegin:
 		if s.svc.Spec.Mode == api.ModeReplicated && len(s.slots) != int(state.Replicas(s.svc)) &&
@@ -145,6 +149,10 @@ func (s *step) run(op *api.Op, over func(bool, string)) {
 		over(false, fmt.Sprintf("no job %q in the stack", op.Text))
 		return
 	}
+	if rel := s.rollbackRelease(); rel != nil && s.view.SkipsJob(rel, op.Text) {
+		over(true, phrase.Text(phrase.SkippedInRollback))
+		return
+	}
 	key := s.key(op)
 	switch run := state.DeclaredRun(job); {
 	case run.GetKey() == key && run.Outcome == api.OutcomeSucceeded:
@@ -186,7 +194,7 @@ func (s *step) healthy(op *api.Op) (wake time.Time) {
 // for one that only has to stay ready for longer. It calls soon with the times at which that may change by itself.
 func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[string]string) {
 	failed, waiting = map[string]string{}, map[string]string{}
-	begun := s.began(op)
+	begun, waitsSince := s.began(op), s.waitsSince(op)
 	for _, id := range op.Slots {
 		slot := s.view.Slot(id)
 		if slot == nil || slot.Removed {
@@ -200,7 +208,7 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 			continue
 		}
 		t := s.task(id, s.target())
-		if t == nil && s.through(id) {
+		if t == nil && s.through(id) || s.isStranded(id, t) {
 			continue
 		}
 		if ready(t) {
@@ -220,7 +228,7 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 			}
 			continue
 		}
-		from := op.BegunAt.AsTime()
+		from := waitsSince
 		switch st := t.GetStatus(); {
 		case st.GetState() == api.TaskState_TASK_STATE_PREPARING && st.PreparedAt == nil:
 			continue // its image is being pulled, which doesn't count against the timeout
@@ -272,6 +280,9 @@ func describe(failed map[string]string) string {
 
 // began returns since when failures of an op's slots count: when they were last replaced.
 func (s *step) began(op *api.Op) time.Time {
+	if IsConfirmation(op) { // it covers the tasks that haven't run for its duration yet
+		return op.BegunAt.AsTime().Add(-op.Duration.AsDuration())
+	}
 	for i := len(s.r.Journal) - 1; i >= 0; i-- {
 		if j := s.r.Journal[i]; (j.Kind == api.OpReplace || j.Kind == api.OpSurge) && j.Seq < op.Seq {
 			return j.BegunAt.AsTime()
@@ -284,7 +295,8 @@ func (s *step) began(op *api.Op) time.Time {
 // lost node isn't the version's failure.
 func (s *step) failure(slot *api.Slot, since time.Time) string {
 	for _, t := range s.view.TasksIn(slot.Id) {
-		if t.Version != s.target() || t.RolloutId != s.mark() || t.CreatedAt.AsTime().Before(since) {
+		isOurs := t.RolloutId == s.mark() || s.r.Plain && !s.mine(slot) // as in a slot of a rollback that it overtook
+		if t.Version != s.target() || !isOurs || t.CreatedAt.AsTime().Before(since) {
 			continue
 		}
 		switch t.Status.GetState() {

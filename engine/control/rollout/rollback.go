@@ -2,25 +2,21 @@ package rollout
 
 import (
 	"cmp"
+	"slices"
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
 // beginsRollback is the text of a rollback's first op, by which it is found in journals.
 const beginsRollback = "rollback"
 
-// rollback returns the next op that brings slots back to the old version: first, all at once, those
-// where the new one doesn't serve; then the rest in the policy's batches. Tasks of the old version
-// that still run are used again.
+// rollback returns the next op that brings slots back to a version: first, all at once, those that lose nothing by it;
+// then the rest in the policy's batches. Tasks of that version that still run are used again.
 func (s *step) rollback(journal []*api.Op) *api.Op {
-	policy := s.r.From.GetRollback()
-	if policy == nil {
-		policy = &api.RolloutPolicy{
-			Parallelism: s.r.From.GetUpdate().GetParallelism(), Order: s.r.From.GetUpdate().GetOrder(),
-		}
-	}
+	policy := s.rollbackPolicy()
 	done := journal[rollbackStart(journal):]
 	if len(done) == 0 {
 		return &api.Op{Kind: api.OpBegin, Text: beginsRollback, ReasonPhrase: phrase.ReasonOf(s.r), Engine: true}
@@ -28,55 +24,123 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 	remaining := s.remaining()
 	switch last := done[len(done)-1]; {
 	case last.Kind == api.OpReplace:
-		return &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: policy.GetMonitor(), Engine: true}
-	case last.Kind == api.OpWaitHealthy && !last.Ok && policy.OnFailure != api.OnFailureContinue:
-		return &api.Op{
-			Kind: api.OpFail, Policy: cmp.Or(policy.OnFailure, api.OnFailurePause), Reason: last.Reason, Engine: true,
+		op := &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: policy.Monitor, Engine: true}
+		if s.r.Hurried {
+			tolerateHalf(op)
 		}
+		return op
+	case last.Kind == api.OpWaitHealthy && !last.Ok && policy.OnFailure != api.OnFailureContinue:
+		return &api.Op{Kind: api.OpFail, Policy: policy.OnFailure, Reason: last.Reason, Engine: true}
 	case last.Kind == api.OpWaitHealthy && len(remaining) > 0 && policy.Delay.AsDuration() > 0:
 		return &api.Op{Kind: api.OpPause, Duration: policy.Delay, Engine: true}
+	case len(remaining) == 0:
+		return s.finishRollback(done, policy)
 	}
-	if len(remaining) == 0 {
-		if len(s.surge) > 0 {
-			return &api.Op{Kind: api.OpDrop, Group: s.surge[0].Group, Engine: true}
+	batch := slices.DeleteFunc(slices.Clone(remaining), func(slot *api.Slot) bool {
+		return !s.r.Hurried && s.serves(slot, slot.Version) && !s.serves(slot, s.target())
+	})
+	if len(batch) == 0 {
+		size, err := spec.BatchSize(policy.Parallelism, len(s.slots))
+		if err != nil {
+			size = 1
 		}
-		var touched []string
-		for _, slot := range s.slots {
-			if s.mine(slot) {
-				touched = append(touched, slot.Id)
-			}
-		}
-		if unseen := unwaited(touched, done); len(unseen) > 0 {
-			return &api.Op{Kind: api.OpWaitHealthy, Slots: unseen, Duration: policy.GetMonitor(), Engine: true}
-		}
-		return &api.Op{Kind: api.OpSucceed, ReasonPhrase: phrase.ReasonOf(s.r), Engine: true}
+		batch = remaining[:min(size, len(remaining))]
 	}
-	op := &api.Op{Kind: api.OpReplace, Order: cmp.Or(policy.Order, api.OrderStartFirst), Engine: true}
-	for _, slot := range remaining {
-		if !s.serves(slot, s.r.ToVersion) {
-			op.Slots = append(op.Slots, slot.Id)
-		}
-	}
-	if len(op.Slots) > 0 {
-		return op
-	}
-	size, err := spec.BatchSize(policy.GetParallelism(), len(s.slots))
-	if err != nil {
-		size = 1
-	}
-	for _, slot := range remaining[:min(size, len(remaining))] {
-		op.Slots = append(op.Slots, slot.Id)
-	}
-	return op
+	return &api.Op{Kind: api.OpReplace, Slots: ids(batch), Order: policy.Order, Engine: true}
 }
 
-// rollbackStart returns the index of the rollback's first op in the journal, or the journal's
-// length.
+// rollbackPolicy returns the rollback policy of the target, as it applies now.
+func (s *step) rollbackPolicy() *api.RolloutPolicy {
+	declared := state.RollbackPolicy(s.targetSpec())
+	p := &api.RolloutPolicy{
+		Parallelism: declared.Parallelism, Delay: declared.Delay, Monitor: declared.Monitor,
+		Order: cmp.Or(declared.Order, api.OrderStartFirst), OnFailure: cmp.Or(declared.OnFailure, api.OnFailurePause),
+	}
+	if s.hasFallback() && p.OnFailure != api.OnFailureContinue {
+		p.OnFailure = api.OnFailureRollback
+	}
+	switch least := s.confirmTime(); {
+	case s.r.Hurried:
+		p.Delay, p.Monitor = nil, nil
+	case s.hasFallback() && s.hasData() && p.Order == api.OrderStopFirst && p.Monitor.AsDuration() < least.AsDuration():
+		p.Monitor = least // a version that refuses the data must not take all replicas down
+	}
+	return p
+}
+
+// hasFallback reports whether a rollback that fails returns to the version that it has left. An automatic one does so
+// only if that version worked, and may have converted the service's data [rollback_keeps_a_database].
+func (s *step) hasFallback() bool {
+	if s.r.Phase == api.PhaseRollback {
+		isCutOff := func(t *api.Task) bool { return state.Live(t) && t.Unreachable } // no version is to blame
+		return s.r.HasRun && s.hasData() && s.r.FromVersion != s.r.ToVersion &&
+			!slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isCutOff)
+	}
+	return !s.r.Kept
+}
+
+func (s *step) hasData() bool {
+	task := s.r.To.GetTask()
+	return spec.Exclusive(task) != "" ||
+		slices.ContainsFunc(task.GetMounts(), func(m *api.Mount) bool { return m.Shared && !m.ReadOnly })
+}
+
+// finishRollback returns the next op of a rollback whose slots all have their version.
+func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op {
+	if len(s.surge) > 0 {
+		return &api.Op{Kind: api.OpDrop, Group: s.surge[0].Group, Engine: true}
+	}
+	var touched []string
+	for _, slot := range s.slots {
+		if s.mine(slot) || s.r.Plain { // it may have overtaken another rollback
+			touched = append(touched, slot.Id)
+		}
+	}
+	if unseen := unwaited(touched, done); len(unseen) > 0 {
+		return &api.Op{Kind: api.OpWaitHealthy, Slots: unseen, Duration: policy.Monitor, Engine: true}
+	}
+	op := s.confirm(done)
+	if op != nil && (s.r.Kept || s.hasFallback()) && policy.Monitor.AsDuration() < op.Duration.AsDuration() {
+		tolerateHalf(op)
+		return op
+	}
+	return &api.Op{Kind: api.OpSucceed, ReasonPhrase: phrase.ReasonOf(s.r), Engine: true}
+}
+
+// tolerateHalf lets a wait for all slots succeed unless most of them fail. One crash in the turmoil of an incident must
+// not bring the bad version back.
+func tolerateHalf(op *api.Op) { op.MaxFailed = int32(len(op.Slots) / 2) }
+
+// isStranded reports whether a slot had nowhere to run when an operator's rollback began, and still hasn't. t is its
+// task of the target version, or nil. Waiting for it would keep the bad version in all other slots.
+func (s *step) isStranded(slot string, t *api.Task) bool {
+	if !s.r.Plain {
+		return false
+	}
+	if t == nil {
+		t = state.Latest(s.view.TasksIn(slot))
+	}
+	if t.GetNodeId() != "" {
+		return t.Unreachable
+	}
+	i := rollbackStart(s.r.Journal)
+	return t.GetWait() != nil && t.Version == s.target() && t.Failures == 0 && i < len(s.r.Journal) &&
+		s.view.Node(s.r.Journal[i].Places[slot]).GetStatus() != api.NodeUp &&
+		!phrase.IsAboutDependency(t.Wait.ReasonPhrase)
+}
+
+// rollbackStart returns the index of the first op of the rollback in progress, or the journal's length if that has yet
+// to begin. Each change of direction leaves a failure, a success or an interrupted op in the journal.
 func rollbackStart(journal []*api.Op) int {
-	for i := len(journal) - 1; i >= 0; i-- {
-		if journal[i].Kind == api.OpBegin && journal[i].Text == beginsRollback {
+	for i, op := range slices.Backward(journal) {
+		switch {
+		case op.Kind == api.OpBegin && op.Text == beginsRollback && !isInterrupted(op):
 			return i
+		case op.Kind == api.OpFail, op.Kind == api.OpSucceed, isInterrupted(op):
+			return len(journal)
 		}
 	}
 	return len(journal)
 }
+
+func isInterrupted(op *api.Op) bool { return phrase.Same(op.ReasonPhrase, phrase.RolloutRolledBack) }

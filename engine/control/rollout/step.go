@@ -63,7 +63,7 @@ func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.Ro
 	switch {
 	case errors.Is(err, ErrPending), err == nil && s.awaitsData(op):
 		return nil, s.sooner(time.Time{})
-	case err == nil && len(r.Journal) >= MaxOps && r.Phase != api.PhaseRollback:
+	case err == nil && len(r.Journal) >= MaxOps && !state.IsGoingBack(r):
 		s.out.Outcome, s.out.ReasonPhrase = api.OutcomeNeedsOperator, phrase.TooManyOps(MaxOps)
 	case err != nil:
 		s.out.Outcome, s.out.ReasonPhrase = api.OutcomeNeedsOperator, phrase.Quote(firstLine(err.Error()))
@@ -92,7 +92,7 @@ func firstLine(text string) string {
 
 // held reports whether other services of the release have to come first.
 func held(v state.View, r *api.Rollout) bool {
-	if len(r.Journal) > 0 {
+	if len(r.Journal) > 0 || r.Kept {
 		return false
 	}
 	stack, name := spec.SplitServiceID(r.ServiceId)
@@ -156,6 +156,13 @@ func (s *step) target() string {
 	return s.r.ToVersion
 }
 
+func (s *step) targetSpec() *api.ServiceSpec {
+	if s.r.Phase == api.PhaseRollback {
+		return s.r.From
+	}
+	return s.r.To
+}
+
 // remaining returns the slots that don't have the target version yet.
 func (s *step) remaining() []*api.Slot {
 	var all []*api.Slot
@@ -184,7 +191,7 @@ func (s *step) mine(slot *api.Slot) bool {
 // next returns the op that comes after the journal.
 func (s *step) next(journal []*api.Op) (*api.Op, error) {
 	switch {
-	case s.r.Phase == api.PhaseRollback:
+	case state.IsGoingBack(s.r):
 		return s.rollback(journal), nil
 	case len(journal) == 0:
 		return &api.Op{Kind: api.OpBegin, Engine: true}, nil
@@ -342,7 +349,10 @@ func (s *step) refuse(op *api.Op, why string) {
 func (s *step) fail(op *api.Op) {
 	s.out.ReasonPhrase = phrase.ReasonOf(op)
 	switch {
-	case s.r.Phase == api.PhaseRollback:
+	case s.r.Phase == api.PhaseRollback && s.hasFallback():
+		why := phrase.OldVersionFailed(phrase.ReasonOf(op))
+		s.out.Keep, s.out.ReasonPhrase = true, phrase.ServiceKept(s.svc.Name, why, phrase.ReasonOf(s.r))
+	case s.r.Phase == api.PhaseRollback, s.r.Kept:
 		s.out.Outcome = api.OutcomePaused
 		if op.Policy == api.OnFailureRollback { // it can't be rolled back any further
 			s.out.Outcome = api.OutcomeFailed

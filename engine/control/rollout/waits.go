@@ -40,7 +40,7 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 		what = "stopping the tasks that write, and restoring the snapshot of their data"
 	case op.EndedAt != nil:
 		what, since, until = "starting the next step", op.EndedAt, nil
-		if r.Phase == api.PhaseRollback {
+		if state.IsGoingBack(r) {
 			what = "restoring the previous version"
 		}
 	case op.Kind == api.OpBegin:
@@ -54,10 +54,10 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 		}
 	case op.Kind == api.OpWaitHealthy:
 		what = "waiting for " + names(op.Slots) + " to become healthy"
-		if d := op.Duration.AsDuration(); d > 0 {
+		if d := op.Duration.AsDuration(); d > 0 && !s.skipsDuration(op) {
 			what = "waiting for " + names(op.Slots) + " to stay healthy for " + span.Format(d)
 		}
-		if op.During != "" {
+		if op.During != "" && !s.skipsDuration(op) {
 			what += " " + duringText(op)
 		}
 		failed, waiting := s.examine(op, func(time.Time) {})

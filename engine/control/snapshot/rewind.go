@@ -48,7 +48,7 @@ func isRollingBack(v state.View, snap *api.Volume) bool {
 		return rel != nil
 	}
 	// A rollout is rolled back before its release is, and would start the old version on the new data.
-	follows := rel.Spec.OnFailure != api.OnFailureContinue && rel.Spec.OnFailure != api.OnFailurePause &&
+	follows := state.OnFailure(rel) != api.OnFailureContinue && state.OnFailure(rel) != api.OnFailurePause &&
 		v.Stack(rel.Stack).GetStableRelease() > 0
 	found := false
 	for _, step := range rel.Steps {

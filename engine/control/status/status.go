@@ -298,9 +298,12 @@ func (s *summary) job() {
 		}
 	case r.Outcome == api.OutcomeSucceeded:
 		s.State, s.Converged, s.Reason = "completed", true, ""
+		if phrase.Same(r.ReasonPhrase, phrase.SkippedInRollback) {
+			s.Ready, s.Reason = s.Want, phrase.Reason(r)
+		}
 	case r.Outcome == api.OutcomeFailed, r.Outcome == api.OutcomeCancelled:
 		s.State, s.Failed, s.Reason = "failed", true, phrase.Reason(r)
-		s.Converged = s.svc.Spec.Job.GetSchedule() != "" // it runs again
+		s.Converged = s.svc.Spec.Job.GetSchedule() != "" || s.svc.Tolerated // it runs again, or nothing needs it
 		s.Failed = !s.Converged
 	default:
 		s.State = "running"

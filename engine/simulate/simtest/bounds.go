@@ -73,7 +73,7 @@ func bounds(v state.View, svc *api.Service, stopped *api.Task) error {
 		beside += max(running, 0)
 	}
 	policy := svc.Spec.GetUpdate()
-	if policy.GetMaxSurge() != "" {
+	if r := v.Rollout(svc.RolloutId); policy.GetMaxSurge() != "" && !(r.GetPlain() && r.Hurried) {
 		if most, err := spec.Amount(policy.MaxSurge, wanted); err == nil && beside > most {
 			return fmt.Errorf("%d tasks run beside %d slots, max_surge is %s", beside, wanted, policy.MaxSurge)
 		}

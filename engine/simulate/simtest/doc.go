@@ -39,6 +39,15 @@
 //	    failure_pauses failure_pauses_single_replica failure_continues failure_rolls_back
 //	    failure_rolls_back_late failure_ratio a_batch_fails_early rollout_times_out
 //	    pause_resume_abort stop_in_a_rollout failure_after_monitor failure_after_monitor_tolerated
+//	an operator's rollback skips the strategy, overtakes everything, and has the target that one expects:
+//	    rollback_skips_the_strategy rollback_now rollback_overtakes rollback_of_a_paused_release
+//	    rollback_of_one_service rollback_without_a_node TestRollbacksSurviveAnyLeader TestRollbackAtAnyMoment
+//	no job keeps the services from going back:
+//	    rollback_with_a_failing_job rollback_skips_a_job rollback_with_jobs_around
+//	a service whose old version doesn't start returns to the one that ran:
+//	    rollback_keeps_a_database rollback_keeps_an_aborted_database rollback_to_a_broken_version
+//	a hotfix skips the waits; a service that stops first gets only a proven image:
+//	    promote_full release_stop_first_comes_last
 //	a host name moves to another stack, once, and returns when that no longer serves it:
 //	    route_taken_over route_taken_over_waits
 //	a service is renamed: no connection is lost, and it keeps its volume:

@@ -28,16 +28,16 @@ import (
 // TestTranscripts runs testdata/*.txt. Run it with -rewrite after an intended change, and read the
 // diff.
 func TestTranscripts(t *testing.T) {
-	transcripts(t, &eval.Strategies{})
+	transcripts(t, "testdata", &eval.Strategies{}, false)
 }
 
 // TestTranscriptsWithTheTwin checks that the Go version of rolling has the same results.
 func TestTranscriptsWithTheTwin(t *testing.T) {
-	transcripts(t, simtest.Rolling{})
+	transcripts(t, "testdata", simtest.Rolling{}, false)
 }
 
-func transcripts(t *testing.T, strategy rollout.Strategy) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+func transcripts(t *testing.T, root string, strategy rollout.Strategy, changesLeaders bool) {
+	datadriven.Walk(t, root, func(t *testing.T, path string) {
 		if text, err := os.ReadFile(path); err != nil {
 			t.Fatal(err)
 		} else if _, twin := strategy.(simtest.Rolling); twin && strings.Contains(string(text), "strategy=") {
@@ -58,7 +58,10 @@ func transcripts(t *testing.T, strategy rollout.Strategy) {
 			if err := simtest.Bounds(v, deltas); err != nil {
 				return err
 			}
-			return s.invariants(v)
+			if err := s.invariants(v); err != nil || !changesLeaders {
+				return err
+			}
+			return s.KillLeader()
 		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			s.out.Reset()
@@ -197,6 +200,20 @@ func (s *session) run(t *testing.T, d *datadriven.TestData) error {
 		if _, err := s.Apply(s.spec, "rollback"); err != nil {
 			return err
 		}
+	case "rollback": // [RELEASE | SERVICE] [pace=PACE]
+		if err := s.rollBack(t, d); err != nil {
+			return err
+		}
+	case "promote-full":
+		full := &api.SignalRollout{ServiceId: id(0), Signal: api.SignalPromote, By: "ann", Full: true}
+		if _, err := s.Propose(&api.Command{Kind: &api.Command_SignalRollout{SignalRollout: full}}); err != nil {
+			return err
+		}
+	case "quietly": // any other command, without its output
+		rest := *d
+		rest.Cmd, rest.CmdArgs = arg(0), d.CmdArgs[1:]
+		defer s.out.Reset()
+		return s.run(t, &rest)
 	case "rollback-data": // [RELEASE]
 		var release uint64
 		if len(d.CmdArgs) > 0 {

@@ -255,6 +255,8 @@ func (s *session) field(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec
 		update().Strategy, update().ParamsJson = v, "{}"
 	case "on-demand":
 		svc.Job.OnDemand = true
+	case "skips-rollbacks":
+		svc.Job.SkipsRollbacks = true
 	case "label":
 		svc.Labels = map[string]string{"label": v}
 	case "config":

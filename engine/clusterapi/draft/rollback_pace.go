@@ -1,0 +1,59 @@
+package draft
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// SetPace sets how the draft of a rollback replaces tasks, and warns of what that leaves out. "" is the default.
+func (d *Draft) SetPace(v state.View, pace string) error {
+	set := v.Cluster().GetVersion()
+	switch pace = cmp.Or(pace, api.PacePolicy); {
+	case pace != api.PacePolicy && pace != api.PaceNow && pace != api.PaceStrategy:
+		return invalid("unknown pace %q of a rollback: use policy, now or strategy", pace)
+	case pace == api.PaceStrategy && d.switched != nil:
+		return invalid("a strategy runs two versions at once, so it can't take the data back: leave out --strategy")
+	case set == 0 || set >= state.PacesRollbacks:
+		d.Release.Pace = pace
+		d.warnOfPace(v)
+	case pace == api.PaceNow:
+		return refusal(Blocked, errors.New("not all engines support --now: leave it out, or finish their upgrade"))
+	case pace == api.PacePolicy:
+		d.Warnings = append(d.Warnings, "Until all engines are upgraded, a rollback runs strategies and jobs like "+
+			"an update.")
+	}
+	return nil
+}
+
+func (d *Draft) warnOfPace(v state.View) {
+	for _, s := range d.Release.Spec.Services {
+		svc, pace := v.Service(spec.ServiceID(d.Release.Stack, s.Name)), state.PaceOf(d.Release, s.Name)
+		switch {
+		case svc == nil || pace == "" || svc.Version == spec.Version(s.Task):
+		case state.ActiveRun(svc) != nil:
+			d.Warnings = append(d.Warnings, fmt.Sprintf("Job %s is running, and the rollback stops it.", svc.Id))
+		case pace != api.PaceStrategy && d.switched == nil && mayRunJobs(s.Update):
+			d.Warnings = append(d.Warnings, fmt.Sprintf("Service %s goes back without the strategy and the jobs of "+
+				"its updates. To run them, use --strategy.", svc.Id))
+		}
+	}
+}
+
+// mayRunJobs reports whether an update may do more than replace tasks with care, such as switch a database's primary.
+func mayRunJobs(p *api.RolloutPolicy) bool {
+	file, _, _ := strings.Cut(p.GetStrategy(), ":")
+	return len(p.GetBefore())+len(p.GetAfter()) > 0 ||
+		file != "" && file != "@orch//rollout.star" && file != "@orch//traffic.star"
+}
+
+// overtakes reports whether the draft is a rollback, and the release in progress has another pace.
+func (d *Draft) overtakes(v state.View) bool {
+	r := v.Underway(d.Release.Stack)
+	return d.Release.Pace != "" && r != nil && r.Pace != d.Release.Pace
+}
