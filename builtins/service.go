@@ -132,8 +132,8 @@ var serviceFunc = &Func{
 		{Name: "update", Kind: kindOf("rollout"), Default: "None",
 			Doc: "How a new version is rolled out; None means rollout()."},
 		{Name: "rollback", Kind: kindOf("rollout"), Default: "None",
-			Doc: "How a failed update is rolled back. None means with the order and parallelism of update, and " +
-				"without monitoring tasks that are known to be good."},
+			Doc: "How the service is rolled back, after a failed update or by orch rollback. None means with the " +
+				"order and parallelism of update, and without monitoring each batch."},
 		{Name: "restart", Kind: kindOf("restart"), Default: "None",
 			Doc: "Restart policy for tasks that exit; None means restart()."},
 		{Name: "drain", Kind: durationKind, Default: `"10s"`,
@@ -184,10 +184,13 @@ var jobFunc = &Func{
 		{Name: "on_demand", Kind: boolKind, Default: "False",
 			Doc: "Run only when started by an operator (orch job run) or by a rollout, through r.run() or " +
 				"rollout(before = ..., after = ...). Jobs in before and after are always on demand."},
+		{Name: "on_rollback", Kind: choice("run", "skip"), Default: `"run"`,
+			Doc: "Whether orch rollback runs the job's old version. Use skip for migrations, because an old " +
+				"migration tool usually refuses a newer schema. Automatic rollbacks never run jobs."},
 		{Name: "timeout", Kind: durationKind, Default: `"1h"`, Doc: "Time limit for the whole job."},
 	}, running...),
 	Elsewhere: elsewhere,
-	Example: `migrate = job("migrate", image = "app:2", command = ["migrate", "up"], retries = 2)
+	Example: `migrate = job("migrate", image = "app:2", command = ["migrate", "up"], on_rollback = "skip")
 web = service("web", image = "app:2", depends_on = [done(migrate)])`,
 	build: func(c *call) (starlark.Value, error) { return c.service(), nil },
 }
@@ -241,6 +244,10 @@ func (c *call) jobPart(s *api.ServiceSpec) {
 		Schedule: c.str("schedule"), OnDemand: c.bool("on_demand"), Timeout: c.duration("timeout"),
 		Completions: int32(c.int("completions")), Parallelism: int32(c.int("parallelism")),
 		Retries: int32(c.int("retries")), StartingDeadline: c.duration("starting_deadline"),
+		SkipsRollbacks: c.str("on_rollback") == "skip",
+	}
+	if s.Job.SkipsRollbacks && s.Job.Schedule != "" {
+		c.errorf("on_rollback", "on_rollback: a rollback never starts a job with a schedule; leave it out")
 	}
 	if zone := c.str("time_zone"); zone != "UTC" {
 		s.Job.TimeZone = zone

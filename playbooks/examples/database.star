@@ -28,6 +28,7 @@ migrate = job(
     secrets = [password],
     configs = [config("schema.sql", content = "CREATE TABLE IF NOT EXISTS visits (at timestamptz);")],
     depends_on = [ready(db)],
+    on_rollback = "skip",  # a rollback leaves the schema as it is
 )
 
 web = service(

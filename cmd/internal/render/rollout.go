@@ -35,6 +35,9 @@ func RolloutState(r *api.Rollout) string {
 
 // StrategyName returns the name of a rollout's strategy, without the file that defines it.
 func StrategyName(r *api.Rollout) string {
+	if r.Plain {
+		return "rollback"
+	}
 	_, name, _ := strings.Cut(r.Policy.GetStrategy(), ".star:")
 	return cmp.Or(name, "rolling")
 }

@@ -19,13 +19,16 @@ import (
 
 func stackRollback() *cobra.Command {
 	var timeout time.Duration
+	var flags paceFlags
 	var yes, data bool
 	cmd := &cobra.Command{
 		Use: "rollback STACK [RELEASE]", Short: "Roll a stack back to an earlier release",
 		Long: `Deploy an earlier release again, as a new release. Without a number, orch picks
 the newest earlier release that succeeded and differs from the current one in
-more than replica counts, restarts and secret values. Repeat it to go back
-further.
+more than replica counts, restarts and secret values. Once it has succeeded,
+repeat it to go back further.
+
+` + paceHelp + `
 
 The release's sources, parameters and replica counts are used as they were, with
 one exception: a running service keeps its count if an operator had scaled it to
@@ -46,7 +49,11 @@ the stack has converged.`,
 			return cli.UpTo(2)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := &api.RollbackStackRequest{Stack: args[0], Confirm: true, Data: data}
+			pace, err := flags.pace()
+			if err != nil {
+				return err
+			}
+			request := &api.RollbackStackRequest{Stack: args[0], Confirm: true, Data: data, Pace: pace}
 			if len(args) == 2 {
 				n, err := strconv.ParseUint(args[1], 10, 64)
 				if err != nil || n == 0 {
@@ -57,6 +64,9 @@ the stack has converged.`,
 			}
 			return clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 				preview, err := client.RollbackStack(cmd.Context(), connect.NewRequest(request))
+				if err == nil {
+					err = flags.check(cmd, preview.Msg)
+				}
 				if err != nil {
 					return err
 				}
@@ -64,7 +74,7 @@ the stack has converged.`,
 				if err := confirmStackRollback(cmd, client, yes, data, preview.Msg); err != nil {
 					return err
 				}
-				request = &api.RollbackStackRequest{Stack: stack, Release: target, Data: data}
+				request = &api.RollbackStackRequest{Stack: stack, Release: target, Data: data, Pace: pace}
 				r, err := client.RollbackStack(cmd.Context(), connect.NewRequest(request))
 				if err != nil {
 					return err
@@ -77,6 +87,7 @@ the stack has converged.`,
 		},
 	}
 	cmd.Flags().BoolVar(&data, "data", false, "also take volumes back to their snapshots")
+	flags.add(cmd)
 	timeoutFlag(cmd, &timeout)
 	cli.YesFlag(cmd, &yes)
 	return cmd
@@ -84,16 +95,26 @@ the stack has converged.`,
 
 func serviceRollback() *cobra.Command {
 	var timeout time.Duration
+	var flags paceFlags
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "rollback STACK/SERVICE", Short: "Roll one service back to an earlier release", Args: cli.ServiceArg,
 		Long: `Deploy what an earlier release declared for one service, but keep its replica
-count. The other services of its stack don't change. Repeat it to go back
-further. Prints the target first, and asks for confirmation on a terminal. Waits
-until the service has converged.`,
+count. The other services of its stack don't change. Once it has succeeded,
+repeat it to go back further. Prints the target first, and asks for confirmation
+on a terminal. Waits until the service has converged.
+
+` + paceHelp,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			request := &api.RollbackServiceRequest{Service: args[0], Confirm: true}
+			pace, err := flags.pace()
+			if err != nil {
+				return err
+			}
+			request := &api.RollbackServiceRequest{Service: args[0], Confirm: true, Pace: pace}
 			preview, err := client.RollbackService(cmd.Context(), connect.NewRequest(request))
+			if err == nil {
+				err = flags.check(cmd, preview.Msg)
+			}
 			if err != nil {
 				return err
 			}
@@ -101,7 +122,7 @@ until the service has converged.`,
 			if err := confirmRollback(cmd, client, yes, "service "+args[0], preview.Msg, question); err != nil {
 				return err
 			}
-			request = &api.RollbackServiceRequest{Service: args[0]}
+			request = &api.RollbackServiceRequest{Service: args[0], Pace: pace}
 			r, err := client.RollbackService(cmd.Context(), connect.NewRequest(request))
 			if err != nil {
 				return err
@@ -109,6 +130,7 @@ until the service has converged.`,
 			return follow(cmd, client, r.Msg, timeout)
 		}),
 	}
+	flags.add(cmd)
 	timeoutFlag(cmd, &timeout)
 	cli.YesFlag(cmd, &yes)
 	return cmd

@@ -16,7 +16,7 @@ func rollbackCommand() *cobra.Command {
 	cmd.Use = "rollback STACK [RELEASE] | STACK/SERVICE"
 	cmd.Short = "Roll a stack or a service back to an earlier release"
 	cmd.Long += "\n\nThis is the same as `orch stack rollback` or, with STACK/SERVICE, as\n`orch service rollback`."
-	cmd.Example = "  orch rollback shop\n  orch rollback shop 3\n  orch rollback shop/web"
+	cmd.Example = "  orch rollback shop\n  orch rollback shop --now\n  orch rollback shop 3\n  orch rollback shop/web"
 	rollBackStack := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !strings.Contains(args[0], "/") {

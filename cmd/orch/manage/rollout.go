@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strconv"
 	"strings"
 
@@ -31,9 +32,7 @@ An outcome is one of:
   needs_operator  the strategy itself failed; the service keeps running; abort it
   superseded      a newer release replaced it`,
 	}
-	cmd.AddCommand(rolloutLs(), rolloutWatch(), rolloutInspect(),
-		rolloutSignal("promote", "Continue a rollout that is waiting for promotion",
-			"Send the signal that r.wait_signal(\"promote\") waits for."),
+	cmd.AddCommand(rolloutLs(), rolloutWatch(), rolloutInspect(), rolloutPromote(),
 		rolloutSignal("pause", "Pause a rollout",
 			"Steps in progress complete; no new step starts until `resume`."),
 		rolloutSignal("resume", "Continue a paused rollout",
@@ -112,6 +111,33 @@ func rolloutSignal(name, short, long string) *cobra.Command {
 			return sendSignal(cmd, client, args[0], name)
 		}),
 	}
+}
+
+func rolloutPromote() *cobra.Command {
+	var full bool
+	cmd := &cobra.Command{
+		Use: "promote STACK/SERVICE", Short: "Continue a rollout that is waiting for promotion", Args: cli.ServiceArg,
+		Long: `Send the signal that r.wait_signal("promote") waits for.
+
+With --full, the rollout skips all of its remaining bake times, pauses, analyses
+and signals, for example for a hotfix. New tasks still have to become ready, and
+jobs still run.`,
+		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+			if !full {
+				return sendSignal(cmd, client, args[0], api.SignalPromote)
+			}
+			request := &api.SignalRolloutRequest{Service: args[0], Signal: api.SignalPromote, Full: true}
+			r, err := client.SignalRollout(cmd.Context(), connect.NewRequest(request))
+			if err == nil && !r.Msg.Full {
+				return errors.New("the rollout was promoted by one step only, because the cluster is too old for " +
+					"--full; upgrade it with `orch bootstrap`")
+			}
+			return cli.Report(cmd, err, "The rollout of %s skips its remaining waits: `orch rollout watch %[1]s` "+
+				"follows it.", args[0])
+		}),
+	}
+	cmd.Flags().BoolVar(&full, "full", false, "skip all remaining waits")
+	return cmd
 }
 
 func rolloutNamedSignal() *cobra.Command {

@@ -79,7 +79,14 @@ func printPolicy(out io.Writer, s *api.RolloutStatus) error {
 	}
 	row("outcome", "%s", strings.TrimSuffix(render.RolloutState(r)+": "+r.Reason, ": "))
 	row("started", "%s (%s ago)", render.ClockTime(r.CreatedAt), cli.Ago(r.CreatedAt))
-	row("strategy", "%s", cmp.Or(p.GetStrategy(), rollout.Library))
+	strategy := cmp.Or(p.GetStrategy(), rollout.Library)
+	if r.Plain {
+		strategy = "none, as this is a rollback"
+	}
+	if r.Hurried {
+		strategy += "; waits are skipped"
+	}
+	row("strategy", "%s", strategy)
 	if p.GetParamsJson() != "" {
 		row("params", "%s", render.Params(p.ParamsJson))
 	} else {

@@ -47,6 +47,7 @@ rollout(supersede = "cancle")  ### did you mean "cancel"
 service("r1", image = "x", rollback = rollout(strategy = anything))  ### takes no strategy .*the engine itself
 service("r2", image = "x", rollback = rollout(before = [one_job]))  ### takes no before
 job("r3", image = "x", schedule = "0 3 * * *", on_demand = True)  ### leave out one of the two
+job("r4", image = "x", schedule = "0 3 * * *", on_rollback = "skip")  ### never starts a job with a schedule
 probe.http("/ping")  ### starts with http:// or https://
 probe.http("ftp://x/")  ### a URL such as
 probe.http("http://x", timeout = "0s")  ### more than 0s
