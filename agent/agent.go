@@ -23,6 +23,7 @@ import (
 	"orch/agent/health"
 	"orch/agent/image"
 	"orch/agent/image/clean"
+	"orch/agent/logarchive"
 	"orch/agent/process"
 	"orch/agent/scratch"
 	"orch/agent/session"
@@ -38,15 +39,17 @@ import (
 
 // Config is the configuration of an agent.
 type Config struct {
-	NodeID  string
-	Name    string          // of the node
-	Cluster string          // id
-	Dir     string          // data folder
-	Address string          // at which other hosts reach this one until Move, without a port
-	Engines func() []string // host:port of the known engines
-	TLS     *tls.Config
-	Peers   *dataplane.Peers // nil: other nodes can't reach the tasks here
-	Version string
+	NodeID         string
+	Name           string          // of the node
+	Cluster        string          // id
+	Dir            string          // data folder
+	Address        string          // at which other hosts reach this one until Move, without a port
+	Engines        func() []string // host:port of the known engines
+	TLS            *tls.Config
+	Peers          *dataplane.Peers // nil: other nodes can't reach the tasks here
+	Version        string
+	LogDir         string  // of the log archive
+	LogArchiveSize *uint64 // as in the last Membership
 	// Trust, if set, adds the node's CA state to the facts. Trusts receives a
 	// value whenever that state changes.
 	Trust  func(*api.NodeFacts)
@@ -65,6 +68,7 @@ type Agent struct {
 	docker    *docker.Runtime
 	images    *image.Background
 	cleaner   *clean.Cleaner
+	archive   *logarchive.Archive
 	process   *process.Runtime
 	volumes   *volume.Keeper
 	transfers *transfer.Node
@@ -119,10 +123,13 @@ func New(cfg Config) (*Agent, error) {
 		},
 		File: filepath.Join(cfg.Dir, "replaced-volumes.json"),
 	})
+	a.archive = logarchive.Open(logarchive.Config{
+		Dir: cfg.LogDir, Size: archiveSize(cfg.LogArchiveSize), Logger: cfg.Logger,
+	})
 	a.worker = worker.New(worker.Config{
 		Cluster: cfg.Cluster, Runtimes: []worker.Runtime{a.docker, a.process}, Checks: checks, Volumes: a.volumes,
 		Local: a.local, ServiceAddress: a.plane.Inside, AccessLog: a.plane.AccessLog, Logger: cfg.Logger,
-		Watchdog: newWatchdog(cfg),
+		Watchdog: newWatchdog(cfg), Archive: a.archive,
 	})
 	a.plane.Autoscaled = a.keep
 	a.transfers = transfer.New(transfer.Config{
@@ -163,6 +170,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	work.Go(func() { a.images.Run(ctx) })
 	work.Go(func() { a.tunnels.Run(ctx) })
 	work.Go(func() { a.cleaner.Run(ctx) })
+	work.Go(func() { a.archive.Run(ctx) })
 	runtimesKnown, resticKnown := make(chan struct{}), make(chan struct{})
 	work.Go(func() { a.askRuntimes(ctx, runtimesKnown) })
 	work.Go(func() { a.askRestic(ctx, resticKnown) })
@@ -184,11 +192,26 @@ func (a *Agent) Run(ctx context.Context) error {
 		NodeID: a.cfg.NodeID, Name: a.cfg.Name, Client: &http.Client{Transport: transport}, Engines: a.cfg.Engines,
 		Worker: a.worker, Network: a.plane, Volumes: a.volumes, Backups: a.backups, Answer: a.answer,
 		Requests: a.plane, Facts: facts, Observed: a.plane.Observed,
-		Membership: a.cfg.Membership, Refused: a.cfg.Refused, Connected: a.connected.Store, Logger: a.cfg.Logger,
+		Membership: a.membership, Refused: a.cfg.Refused, Connected: a.connected.Store, Logger: a.cfg.Logger,
 	})
 	close(a.detached)
 	<-ctx.Done()
 	return ctx.Err()
+}
+
+// membership applies what the leader says about this node.
+func (a *Agent) membership(m *api.Membership) {
+	a.archive.Resize(archiveSize(m.LogArchiveSize))
+	if a.cfg.Membership != nil {
+		a.cfg.Membership(m)
+	}
+}
+
+func archiveSize(set *uint64) uint64 {
+	if set == nil {
+		return api.DefaultLogArchiveSize
+	}
+	return *set
 }
 
 // keptImages asks the leader which images this node must not remove.
@@ -226,6 +249,7 @@ func (a *Agent) Evict(ctx context.Context) {
 	a.keeping.Lock()
 	defer a.keeping.Unlock()
 	a.isEvicted = true
+	a.archive.Resize(0)
 	a.worker.Keep(nil)
 	a.worker.Assign(&api.Assignments{Full: true})
 }

@@ -269,11 +269,12 @@ var may = map[string][]string{
 	"agent/image": {
 		"engine/api", "engine/api/layerchunk", "agent/engines", "agent/locks", "agent/task", "internal/imagearchive",
 	},
-	"agent/freeze":    {"agent/task", "agent/locks"},
-	"agent/health":    {"engine/api"},
-	"agent/locks":     {},
-	"agent/logfile":   {"agent/task"},
-	"agent/logfilter": {"engine/api", "agent/task"},
+	"agent/freeze":     {"agent/task", "agent/locks"},
+	"agent/health":     {"engine/api"},
+	"agent/locks":      {},
+	"agent/logarchive": {"engine/api", "agent/task"},
+	"agent/logfile":    {"agent/task"},
+	"agent/logfilter":  {"engine/api", "agent/task"},
 	"agent/process": {
 		"engine/api", "agent/task", "agent/taskfiles", "agent/detached", "agent/locks", "agent/logfile",
 		"agent/proctree", "agent/taskcopy",
@@ -296,7 +297,10 @@ var may = map[string][]string{
 	"agent/volume/transfer": {
 		"engine/api", "agent/task", "agent/locks", "agent/volume", "agent/volume/copier", "agent/volume/child",
 	},
-	"agent/worker": {"engine/api", "agent/task", "agent/health", "agent/logfilter", "agent/freeze"},
+	"agent/worker": {
+		"engine/api", "agent/task", "agent/health", "agent/logfilter", "agent/freeze", "agent/logarchive",
+		"agent/locks",
+	},
 
 	"builtins": {
 		"engine/api", "engine/spec", "internal/spelling", "engine/spec/hours", "engine/spec/cron", "builtins/formats",

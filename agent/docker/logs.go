@@ -41,9 +41,9 @@ func (r *Runtime) Logs(ctx context.Context, id string, opt task.LogOptions, emit
 	}
 	defer body.Close()
 	if info.Config.Tty {
-		err = readRaw(body, emit)
+		err = readRaw(body, opt.MaxLine, emit)
 	} else {
-		err = readFrames(body, emit)
+		err = readFrames(body, opt.MaxLine, emit)
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -55,7 +55,7 @@ func (r *Runtime) Logs(ctx context.Context, id string, opt task.LogOptions, emit
 // for the stream, three zero bytes and a big-endian length. A message is a log entry
 // that starts with its time. A long line is split into several entries, of which only
 // the last ends with a newline.
-func readFrames(body io.Reader, emit func(task.Line) error) error {
+func readFrames(body io.Reader, maxLine int, emit func(task.Line) error) error {
 	var header [8]byte
 	open := map[byte]*task.Line{}
 	in := bufio.NewReader(body)
@@ -80,7 +80,7 @@ func readFrames(body io.Reader, emit func(task.Line) error) error {
 			open[header[0]] = line
 		}
 		line.Text = append(line.Text, text...)
-		if ended {
+		if ended || maxLine > 0 && len(line.Text) >= maxLine {
 			delete(open, header[0])
 			if err := emit(*line); err != nil {
 				return err
@@ -98,14 +98,24 @@ func readFrames(body io.Reader, emit func(task.Line) error) error {
 }
 
 // readRaw reads the log of a task with a terminal: one stream, no headers.
-func readRaw(body io.Reader, emit func(task.Line) error) error {
+func readRaw(body io.Reader, maxLine int, emit func(task.Line) error) error {
+	line, isContinued := task.Line{Stream: "stdout"}, false
 	for in := bufio.NewReader(body); ; {
-		text, err := in.ReadBytes('\n')
-		if len(text) > 0 {
-			at, rest := cutTime(text)
-			if err := emit(task.Line{Stream: "stdout", Time: at, Text: bytes.TrimRight(rest, "\r\n")}); err != nil {
+		piece, err := in.ReadSlice('\n')
+		isPartial, hasLine := err == bufio.ErrBufferFull, len(piece)+len(line.Text) > 0
+		if !isContinued {
+			line.Time, piece = cutTime(piece)
+		}
+		line.Text, isContinued = append(line.Text, piece...), isPartial
+		if hasLine && (!isPartial || maxLine > 0 && len(line.Text) >= maxLine) {
+			line.Text = bytes.TrimRight(line.Text, "\r\n")
+			if err := emit(line); err != nil {
 				return err
 			}
+			line.Text = nil
+		}
+		if isPartial {
+			continue
 		}
 		if err == io.EOF {
 			return nil

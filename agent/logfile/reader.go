@@ -2,6 +2,7 @@ package logfile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -41,7 +42,7 @@ func (r *Reader) Read(ctx context.Context, emit func(task.Line) error) error {
 	current := files[len(files)-1]
 	defer func() { current.Close() }()
 	sink := tail{keep: r.Tail, since: r.Since, emit: emit}
-	entries := splitter{entry: func(entry []byte) error { return r.Parse(entry, sink.add) }}
+	entries := splitter{entry: func(entry []byte) error { return cmp.Or(r.Parse(entry, sink.add), ctx.Err()) }}
 	for _, f := range files {
 		if err == nil {
 			err = entries.drain(f)

@@ -72,9 +72,9 @@ func (f *Filter) newest(opt task.LogOptions, read Source, emit Emit) (end, error
 			return nil
 		})
 	})
-	for _, l := range last {
-		if err == nil {
-			err = emit(l)
+	for _, l := range last { // even if the log broke off
+		if err := emit(l); err != nil {
+			return known, err
 		}
 	}
 	return known, err

@@ -47,7 +47,8 @@ func copyLog(to *logfile.Writer, stream string, in io.Reader) {
 
 // parser turns the entries of a log into lines.
 type parser struct {
-	open map[string]task.Line // incomplete lines, by stream
+	open    map[string]task.Line // incomplete lines, by stream
+	maxLine int                  // as in task.LogOptions
 }
 
 func (p *parser) entry(entry []byte, add func(task.Line) error) error {
@@ -62,7 +63,7 @@ func (p *parser) entry(entry []byte, add func(task.Line) error) error {
 		line.Time, _ = time.Parse(time.RFC3339Nano, string(fields[0]))
 	}
 	line.Text = append(line.Text, fields[3]...)
-	if fields[2][0] == 'P' {
+	if fields[2][0] == 'P' && (p.maxLine == 0 || len(line.Text) < p.maxLine) {
 		if p.open == nil {
 			p.open = map[string]task.Line{}
 		}

@@ -323,7 +323,7 @@ func (r *Runtime) List(context.Context) ([]task.Observed, error) {
 // Logs reads the task's log files.
 func (r *Runtime) Logs(ctx context.Context, id string, opt task.LogOptions, emit func(task.Line) error) error {
 	log := logfile.Reader{
-		Path: logPath(r.dir(id)), LogOptions: opt, Parse: (&parser{}).entry,
+		Path: logPath(r.dir(id)), LogOptions: opt, Parse: (&parser{maxLine: opt.MaxLine}).entry,
 		Growing: func() bool { return r.observe(id).Phase == task.Running },
 	}
 	err := log.Read(ctx, emit)

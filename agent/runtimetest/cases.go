@@ -250,6 +250,16 @@ func logs(s *suite) {
 	case <-time.After(10 * time.Second):
 		s.Error("following never ended")
 	}
+	var pieces []int
+	s.check(s.rt.Logs(s.Context(), t.ID, task.LogOptions{Tail: -1, MaxLine: 20_000}, func(l task.Line) error {
+		if strings.HasPrefix(string(l.Text), "x") {
+			pieces = append(pieces, len(l.Text))
+		}
+		return nil
+	}))
+	if len(pieces) != 2 || pieces[0]+pieces[1] != 40_000 {
+		s.Errorf("the long line is split into %v", pieces)
+	}
 	s.check(s.rt.Logs(s.Context(), "suite/none.1#1", task.LogOptions{Follow: true}, nil))
 }
 

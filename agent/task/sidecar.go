@@ -34,6 +34,13 @@ func MainID(id string) string {
 	return slot + "#" + attempt
 }
 
+// WithoutRun returns the id that labels the lines of all runs of a sidecar. The id of a task is returned as it is.
+func WithoutRun(id string) string {
+	main := MainID(id)
+	name, _, _ := strings.Cut(id[len(main):], "#")
+	return main + name
+}
+
 // Holder returns the sidecar that keeps the network of a task's containers, so that each of them may end while the
 // others run, or nil if the task needs none. It is the first that starts, and the last that stops.
 func Holder(s *api.TaskSpec) *api.Sidecar {
@@ -56,6 +63,9 @@ func Holder(s *api.TaskSpec) *api.Sidecar {
 
 // Holds reports whether a sidecar is the one that Holder returns.
 func Holds(s *api.Sidecar) bool { return s.GetName() == holder }
+
+// IsHolder reports whether an id belongs to that sidecar.
+func IsHolder(id string) bool { return id == SidecarID(MainID(id), holder, 1) }
 
 // NetworkOf returns the id of the task whose network a task or sidecar shares, or "" if it has its own.
 func NetworkOf(id string, s *api.TaskSpec) string {

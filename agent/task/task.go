@@ -131,4 +131,6 @@ type LogOptions struct {
 	Follow bool      // continue with new lines until the task has ended
 	Tail   int       // how many existing lines, counted from the end; negative: all
 	Since  time.Time // zero: from the first line that is kept
+	// MaxLine is the length in bytes at which a line is split, at the end of one of the runtime's entries; 0: never.
+	MaxLine int
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/agent/logarchive"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/wake"
@@ -27,6 +28,10 @@ type actor struct {
 	doubt   wake.Signal // what attend considers may have changed
 	// sidecars are those of the task; nil: it has none.
 	sidecars *sidecars
+	logged   logarchive.Task
+	// hurry ends unhurried, once a later task waits for the id.
+	unhurried context.Context
+	hurry     context.CancelFunc
 
 	launched, forgotten bool   // guarded by w.mu
 	pauses              uint64 // how often the task was frozen; guarded by w.gate.mu
@@ -74,6 +79,11 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 	a := &actor{
 		w: w, t: t, runtime: w.runtimes[t.Spec.Runtime], created: as.CreatedAt.AsTime(),
 	}
+	a.logged = logarchive.Task{
+		Key: logarchive.Key{ID: t.ID, Created: a.created.UnixNano()}, Runtime: t.Spec.Runtime,
+		StackCreated: as.StackCreatedAt.AsTime().UnixNano(), Run: as.Run,
+	}
+	a.unhurried, a.hurry = context.WithCancel(context.Background())
 	a.revision, a.givenUp = task.Revision{ID: as.Revision, Files: t.Files}, ended(as.Status)
 	a.k = task.Knowledge{Desired: as.Desired, State: as.Status.GetState(), Hold: as.Hold, Drained: as.Drained}
 	// The engine's status holds until this agent has observed the task, so that an
@@ -174,16 +184,19 @@ func (a *actor) run(ctx context.Context) {
 			}
 			a.runtimeRecovered()
 		}
-		if seen.Version != "" && seen.Version != a.t.Version {
-			// It belongs to an earlier task with the same id, whose service was removed.
-			a.w.stopAndRemove(ctx, a.runtime, a.t.ID)
+		if a.isEarlier(seen) {
+			a.removeEarlier(ctx)
 			a.rest(ctx, retry/10)
 			continue
 		}
+		a.expectLog()
 		k, act := a.next(ctx, seen)
 		switch act.action {
 		case task.Rest:
 			if !a.ended() || a.sidecars.stop(ctx) { // of a task that the engine has given up
+				if seen.Phase == task.Exited {
+					a.archiveLog(ctx)
+				}
 				a.rest(ctx, 0)
 			}
 		case task.Prepare:
@@ -211,6 +224,9 @@ func (a *actor) run(ctx context.Context) {
 				a.finish(state, text, seen)
 			}
 		case task.Remove:
+			if !a.sidecars.stop(ctx) || !a.w.rescue(ctx, a.unhurried, a.runtime, a.logged) {
+				break // the agent ends
+			}
 			if err := a.runtime.Remove(ctx, a.t.ID); err != nil {
 				a.w.Logger.Warn("cannot remove a task", "task", a.t.ID, "error", err)
 				a.rest(ctx, retry)
@@ -219,6 +235,7 @@ func (a *actor) run(ctx context.Context) {
 			if !a.sidecars.remove(ctx) {
 				break // the agent ends
 			}
+			a.w.Archive.Forget(a.logged.Key)
 			a.w.mu.Lock()
 			a.forgotten = true
 			a.w.mu.Unlock()

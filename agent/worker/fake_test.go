@@ -22,6 +22,7 @@ type fake struct {
 	slow      time.Duration // Prepare takes
 	prepare   error
 	starting  time.Duration // Start takes, also if it is canceled
+	perLine   time.Duration // Logs takes
 	listDelay time.Duration
 	grace     time.Duration // Stop takes
 	kept      map[string]bool
@@ -263,9 +264,15 @@ func (f *fake) Logs(ctx context.Context, id string, opt task.LogOptions, emit fu
 	}
 	for i := 0; ; i++ {
 		f.mu.Lock()
-		lines, phase := th.lines, th.seen.Phase
+		lines, phase, delay := th.lines, th.seen.Phase, f.perLine
 		f.mu.Unlock()
+		if i == 0 && opt.Tail > 0 {
+			i = max(0, len(lines)-opt.Tail)
+		}
 		if i < len(lines) {
+			if delay > 0 && sleep(ctx, delay) != nil {
+				return ctx.Err()
+			}
 			if err := emit(task.Line{Stream: "stdout", Time: time.Now(), Text: []byte(lines[i])}); err != nil {
 				return err
 			}

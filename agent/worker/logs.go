@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/agent/logarchive"
 	"orch/agent/logfilter"
 	"orch/agent/task"
 	"orch/engine/api"
@@ -23,24 +25,54 @@ func (w *Worker) Logs(ctx context.Context, ask *api.LogRequest, send func(*api.L
 		if err := send(&api.LogBatch{Subscription: ask.Subscription, Access: true}); err != nil {
 			return err
 		}
-		return merge(ctx, ask, []reader{{"access log", "", w.accessLog}}, nil, send)
+		return merge(ctx, ask, [][]reader{{{"access log", "", w.accessLog}}}, nil, send)
 	}
 	var missing []string
-	var all []reader
-	for _, id := range ask.TaskIds {
-		w.mu.Lock()
-		a := w.actors[id]
-		w.mu.Unlock()
-		if a == nil || a.runtime == nil {
-			missing = append(missing, fmt.Sprintf("task %s is no longer on this node", id))
+	var all [][]reader
+	var archived []*logarchive.Log
+	for i, id := range ask.TaskIds {
+		k := logarchive.Key{ID: id}
+		if i < len(ask.Created) {
+			k.Created = ask.Created[i]
+		}
+		a, isWaiting := w.actorOf(k)
+		for isWaiting && ask.Follow && wake.Sleep(ctx, nextRun) {
+			a, isWaiting = w.actorOf(k)
+		}
+		if a != nil && a.runtime != nil {
+			all = append(append(all, []reader{a.reader(id)}), a.sidecars.readers(ask)...)
 			continue
 		}
-		all = append(all, reader{"logs of task " + id, id, a.logs})
-		if a.sidecars != nil {
-			all = append(all, a.sidecars.readers()...)
+		unsaved, _ := w.Archive.Expected(id) // first, as its log is saved before it is forgotten
+		logs := w.Archive.Logs(k)
+		archived = append(archived, logs...)
+		isSaved := slices.ContainsFunc(logs, func(l *logarchive.Log) bool { return l.Key == k })
+		if r := w.runtimes[unsaved.Runtime]; r != nil && unsaved.Key == k && !isSaved { // a sweep has yet to reach it
+			all = append(all, []reader{w.reader(r, k)})
+		} else if len(logs) == 0 && !isWaiting {
+			missing = append(missing, fmt.Sprintf("task %s is no longer on this node", id))
 		}
 	}
+	for _, logs := range logarchive.Chains(archived) {
+		var chain []reader
+		for _, l := range logs {
+			chain = append(chain, w.reader(nil, l.Key))
+		}
+		all = append(all, chain)
+	}
 	return merge(ctx, ask, all, missing, send)
+}
+
+// actorOf returns the actor of a task, or nil and whether the task waits for the removal of an earlier one. A key
+// without a time, from an older engine, stands for the task that has the id now.
+func (w *Worker) actorOf(k logarchive.Key) (a *actor, isWaiting bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if a := w.actors[k.ID]; a != nil && (k.Created == 0 || a.logged.Key == k) {
+		return a, false
+	}
+	next := w.next[k.ID]
+	return nil, next != nil && next.CreatedAt.AsTime().UnixNano() == k.Created
 }
 
 // reader reads the log of a task or a sidecar, or the access log.
@@ -61,9 +93,9 @@ type entry struct {
 const patience = 50 * time.Millisecond
 
 // merge passes the lines of several logs to send, in the order of their times, what went wrong with them, and what is
-// missing.
+// missing. The logs of each chain are read one after another.
 func merge(
-	ctx context.Context, ask *api.LogRequest, all []reader, missing []string, send func(*api.LogBatch) error,
+	ctx context.Context, ask *api.LogRequest, chains [][]reader, missing []string, send func(*api.LogBatch) error,
 ) error {
 	m := &timeline.Merge[entry]{At: func(e entry) time.Time { return e.at }}
 	if ask.Follow {
@@ -73,19 +105,25 @@ func merge(
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	defer cancel()
-	for _, r := range all {
+	open := 0
+	for _, chain := range chains {
+		open += len(chain)
 		s := m.Stream()
 		readers.Go(func() {
 			defer s.Close()
-			end := entry{}
-			err := r.read(ctx, ask, func(l task.Line) error {
-				end.at = l.Time
-				return s.Put(ctx, entry{at: l.Time, line: r.line(l)})
-			})
-			if err != nil {
-				end.problem = fmt.Sprintf("%s: %v", r.what, err)
+			for _, r := range chain {
+				end := entry{}
+				err := r.read(ctx, ask, func(l task.Line) error {
+					end.at = l.Time
+					return s.Put(ctx, entry{at: l.Time, line: r.line(l)})
+				})
+				if err != nil {
+					end.problem = fmt.Sprintf("%s: %v", r.what, err)
+				}
+				if s.Put(ctx, end) != nil {
+					return // nobody reads any more
+				}
 			}
-			_ = s.Put(ctx, end) // it fails if nobody reads any more
 		})
 	}
 	batch := func(lines []*api.LogLine, problem string) error {
@@ -93,7 +131,7 @@ func merge(
 			Subscription: ask.Subscription, Lines: lines, Error: problem, Filtered: ask.Filter != nil,
 		})
 	}
-	for open := len(all); open > 0; {
+	for open > 0 {
 		entries, err := m.Next(ctx)
 		if err != nil {
 			return err
@@ -133,26 +171,6 @@ func merge(
 // line returns a line as it is sent.
 func (r reader) line(l task.Line) *api.LogLine {
 	return &api.LogLine{TaskId: r.from, Stream: l.Stream, Time: timestamppb.New(l.Time), Text: bytes.Clone(l.Text)}
-}
-
-func (a *actor) logs(ctx context.Context, ask *api.LogRequest, emit logfilter.Emit) error {
-	return a.read(ctx, a.t.ID, ask, emit)
-}
-
-// read reads the log of the task's own program or of a sidecar, which the runtime knows by id.
-func (a *actor) read(ctx context.Context, id string, ask *api.LogRequest, emit logfilter.Emit) error {
-	for ask.Follow && !a.over() { // wait until it has started
-		seen, err := a.runtime.Inspect(ctx, id)
-		if err != nil || seen.Phase == task.Running || seen.Phase == task.Exited {
-			break
-		}
-		if !wake.Sleep(ctx, 200*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
-	return logfilter.Read(ask.Filter, logOptions(ask), func(opt task.LogOptions, emit logfilter.Emit) error {
-		return a.runtime.Logs(ctx, id, opt, emit)
-	}, emit)
 }
 
 // accessLog reads the requests that routes took on this node.

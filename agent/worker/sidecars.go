@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/agent/logfilter"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/wake"
@@ -104,6 +103,7 @@ func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) 
 		TaskId: c.id(s, run), Desired: api.TaskDesired_TASK_DESIRED_RUN, CreatedAt: timestamppb.New(c.a.created),
 		Stack: t.Stack, Service: t.Service, Slot: t.Slot, Version: t.Version, Labels: t.Labels, Networks: t.Networks,
 		Spec: spec, Generations: t.Generations, SecretEnv: secretEnv, SecretValues: t.Secrets,
+		StackCreatedAt: timestamppb.New(time.Unix(0, c.a.logged.StackCreated)), Run: c.a.logged.Run,
 	}
 	if !task.Holds(s.Sidecar) {
 		wanted, _ := c.a.revisions()
@@ -274,6 +274,7 @@ func (c *sidecars) remove(ctx context.Context) bool {
 			ids = append(ids, c.id(s, run))
 		}
 	}
+	defer context.AfterFunc(c.a.unhurried, func() { c.inner.hurry(c.a.t.ID) })()
 	known := func(id string) bool {
 		_, known := c.inner.status(id)
 		return known
@@ -325,42 +326,6 @@ func (c *sidecars) statuses() (all []*api.SidecarStatus, unready string) {
 		}
 	}
 	return all, unready
-}
-
-// readers returns the readers of the declared sidecars' logs.
-func (c *sidecars) readers() []reader {
-	var all []reader
-	for _, s := range c.all {
-		if holds(s) {
-			continue
-		}
-		id := c.id(s, 1)
-		all = append(all, reader{"logs of task " + id, id,
-			func(ctx context.Context, ask *api.LogRequest, emit logfilter.Emit) error {
-				return c.logs(ctx, s, ask, emit)
-			}})
-	}
-	return all
-}
-
-// nextRun is how often a follower looks whether a sidecar was started again.
-const nextRun = 200 * time.Millisecond
-
-// logs reads the logs of a sidecar's last two runs, and follows those that come after.
-func (c *sidecars) logs(ctx context.Context, s *sidecar, ask *api.LogRequest, emit logfilter.Emit) error {
-	for run := max(c.newest(s), 2) - 1; ; run++ {
-		if err := c.a.read(ctx, c.id(s, run), ask, emit); err != nil {
-			return err
-		}
-		for run >= c.newest(s) {
-			if !ask.Follow || c.a.over() {
-				return nil
-			}
-			if !wake.Sleep(ctx, nextRun) {
-				return ctx.Err()
-			}
-		}
-	}
 }
 
 func ended(s *api.TaskStatus) bool { return s.GetState() >= api.TaskState_TASK_STATE_COMPLETE }

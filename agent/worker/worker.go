@@ -4,10 +4,11 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"slices"
 	"sync"
 
 	"orch/agent/freeze"
+	"orch/agent/locks"
+	"orch/agent/logarchive"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/wake"
@@ -37,6 +38,8 @@ type Config struct {
 	Cluster  string
 	Runtimes []Runtime
 	Checks   Checks
+	// Archive, if set, keeps the logs of ended tasks.
+	Archive *logarchive.Archive
 	// Volumes, if set, decides whether tasks with mounts may be prepared and started. Without it, no volume is deleted.
 	Volumes Volumes
 	// Watchdog, if set, thaws tasks even if this process dies or is stopped while they are frozen.
@@ -57,8 +60,9 @@ type Config struct {
 type Worker struct {
 	Config
 	runtimes     map[string]Runtime
-	inner        *Worker // runs the sidecars of the tasks; nil in that worker itself
-	gate         *gate   // shared with inner
+	inner        *Worker    // runs the sidecars of the tasks; nil in that worker itself
+	gate         *gate      // shared with inner
+	archiving    *locks.Set // by runtime; shared with inner
 	freezer      *freeze.Freezer
 	reports      wake.Signal // there are statuses to report
 	localChanges wake.Signal // localTasks may have changed
@@ -87,11 +91,14 @@ func (w *Worker) serviceAddress(service string, port uint32) (address string, ok
 
 // New returns a worker, which Run starts.
 func New(c Config) *Worker {
+	if c.Archive == nil {
+		c.Archive = logarchive.Open(logarchive.Config{})
+	}
 	w, inner := newWorker(c), c
 	inner.Local = func(map[string]LocalTask) { w.sidecarNews() }
 	w.inner = newWorker(inner)
-	w.gate, w.freezer = newGate(), newFreezer(c)
-	w.inner.gate = w.gate
+	w.gate, w.freezer, w.archiving = newGate(), newFreezer(c), &locks.Set{}
+	w.inner.gate, w.inner.archiving = w.gate, w.archiving
 	return w
 }
 
@@ -173,8 +180,9 @@ func (w *Worker) Assign(m *api.Assignments) {
 				continue
 			}
 			w.Logger.Error("the engine changed a task that this agent does not have", "task", as.TaskId)
-		case a != nil: // its service was removed and created again
+		case a != nil: // its slot was removed and created again
 			a.remove()
+			a.hurry()
 			w.next[as.TaskId] = as
 		default:
 			w.add(as)
@@ -206,72 +214,6 @@ func (w *Worker) add(as *api.Assignment) {
 	a := w.newActor(as)
 	w.actors[as.TaskId] = a
 	w.launch(a)
-}
-
-// sweep removes the cluster's tasks on this node that the engine has not assigned; w.mu is held.
-func (w *Worker) sweep(listed map[string]bool) {
-	ctx := w.ctx
-	if ctx == nil {
-		return
-	}
-	w.pruning++
-	var sweeps sync.WaitGroup
-	for _, r := range w.Runtimes { // side by side, so that one that hangs delays no other
-		done := make(chan struct{})
-		w.listed[r.Name()] = done
-		sweeps.Go(func() { w.sweepRuntime(ctx, r, listed, done) })
-	}
-	w.work.Go(func() {
-		sweeps.Wait()
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.prune(ctx)
-		w.pruning--
-	})
-}
-
-// sweepRuntime is the part of sweep for one runtime. It closes done once the strays are known.
-func (w *Worker) sweepRuntime(ctx context.Context, r Runtime, listed map[string]bool, done chan<- struct{}) {
-	found, err := r.List(ctx)
-	if err != nil && ctx.Err() == nil {
-		w.Logger.Warn("cannot list the tasks on this node", "runtime", r.Name(), "error", err)
-	}
-	found = slices.DeleteFunc(found, func(o task.Observed) bool { return task.IsScratch(o.TaskID) })
-	assigned := func(id string) bool { return listed[task.MainID(id)] || w.actors[task.MainID(id)] != nil }
-	w.mu.Lock()
-	for _, o := range found {
-		if o.Phase == task.Running && !assigned(o.TaskID) {
-			w.strays[o.TaskID] = r
-		}
-	}
-	close(done)
-	w.mu.Unlock()
-	for _, o := range found {
-		// Checked again now, as it may have been assigned in the meantime.
-		w.mu.Lock()
-		known := assigned(o.TaskID)
-		w.mu.Unlock()
-		if !known {
-			w.Logger.Info("removing a task that is not assigned to this node", "task", o.TaskID)
-		}
-		if known || w.stopAndRemove(ctx, r, o.TaskID) {
-			w.mu.Lock()
-			delete(w.strays, o.TaskID)
-			w.mu.Unlock()
-		}
-	}
-}
-
-// stopAndRemove deletes a task that has no actor, and reports whether it has stopped.
-func (w *Worker) stopAndRemove(ctx context.Context, r Runtime, id string) bool {
-	if err := r.Stop(ctx, &task.Task{ID: id, Cluster: w.Cluster, Spec: &api.TaskSpec{}}); err != nil {
-		w.Logger.Warn("cannot stop a task", "task", id, "error", err)
-		return false
-	}
-	if err := r.Remove(ctx, id); err != nil {
-		w.Logger.Warn("cannot remove a task", "task", id, "error", err)
-	}
-	return true
 }
 
 // Keep sets the stacks whose networks stay on this node without a task. Their tasks come and go, and creating a network

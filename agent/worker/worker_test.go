@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/agent/logarchive"
 	"orch/agent/task"
 	"orch/agent/worker"
 	"orch/engine/api"
@@ -43,6 +44,7 @@ type rig struct {
 	known  map[string]*api.TaskStatus
 	health map[string]chan worker.Health // by check type
 	end    func()
+	logDir string // of the archive; empty: none
 }
 
 func bubble(t *testing.T, test func(*rig)) {
@@ -78,6 +80,10 @@ func (r *rig) begin() {
 	r.w = worker.New(worker.Config{
 		Cluster: "c", Runtimes: []worker.Runtime{r.rt}, Checks: checks, Volumes: r.guard,
 		Logger: slog.New(slog.DiscardHandler),
+		Archive: logarchive.Open(logarchive.Config{
+			Dir: r.logDir, Size: 1 << 20, Logger: slog.Default(),
+			Disk: func() (logarchive.Disk, error) { return logarchive.Disk{Size: 1 << 30, Free: 1 << 30}, nil },
+		}),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup

@@ -45,7 +45,7 @@ var announcers = []struct {
 		"webhook add", "webhook rm", "webhook test",
 	}},
 	{announceIf(isDeploying), []string{"service create"}},
-	{announceIf(hasSettings), []string{"route settings"}},
+	{announceIf(hasSettings), []string{"route settings", "cluster log-archive"}},
 	{announceIf(isUpload), []string{"cp"}},
 	// Standard error belongs to the program in the task, so scripts get nothing else there.
 	{announceIf(isWatched), []string{"attach", "exec"}},

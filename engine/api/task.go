@@ -171,3 +171,6 @@ func Failure(t *Task, known ...string) string {
 	}
 	return strings.Join(parts, "; ")
 }
+
+// DefaultLogArchiveSize is how many bytes the logs of ended tasks may take on each node, unless an admin has set that.
+const DefaultLogArchiveSize = 1 << 30

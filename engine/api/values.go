@@ -534,6 +534,3 @@ const (
 
 // OnChangeFile has a task's file replaced without a signal. Other values of on_change are names of signals.
 const OnChangeFile = "file"
-
-// DefaultLogArchiveSize is how many bytes the logs of ended tasks may take on each node, unless an admin has set that.
-const DefaultLogArchiveSize = 1 << 30

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -33,6 +34,7 @@ func (s *Server) accessLogs(
 	defer logs.close()
 	known, open := map[string]bool{}, 0
 	ask := &api.LogRequest{AccessOf: of, Follow: m.Follow, Tail: m.Tail, Since: m.Since, Filter: m.Filter}
+	start := sync.OnceFunc(logs.start)
 	for {
 		for _, n := range s.Store.View().Nodes() {
 			if known[n.Id] || !api.ServesRoutes(n.Labels) || on != "" && n.Id != on {
@@ -44,6 +46,7 @@ func (s *Server) accessLogs(
 				return s.accessLog(ctx, n.Id, ask, emit)
 			})
 		}
+		start()
 		for waiting := true; waiting; {
 			if open == 0 && !m.Follow {
 				return nil

@@ -49,6 +49,9 @@ func (d *desk) Connected(context.Context, string) bool { return true }
 func (d *desk) Ask(_ context.Context, node string, ask *api.Ask) (*api.Answer, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if ask.GetLogs() != nil {
+		return &api.Answer{}, nil
+	}
 	q := ask.GetImage()
 	found := cmp.Or(d.nodes[node], d.tags[q.Image])
 	switch {

@@ -1,13 +1,19 @@
 package clusterapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
 	"orch/engine/security/audit"
+	"orch/engine/state"
 	"orch/internal/bytesize"
 )
 
@@ -18,7 +24,7 @@ func (s *Server) SetLogArchive(
 	size := r.Msg.Size
 	if size == nil || *size > 0 && *size < 1<<20 { // a forgotten unit would delete all logs
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New(
-			"the log archive needs a size of at least 1 MiB, such as 500m or 2g, or 0 to keep no logs"))
+			"the log archive needs a size of at least 1 MiB, such as 500M or 2G, or 0 to keep no logs"))
 	}
 	audit.Describe(ctx, &api.AuditEntry{Detail: bytesize.Format(*size)})
 	set := &api.SetCluster{LogArchiveSize: size}
@@ -26,4 +32,111 @@ func (s *Server) SetLogArchive(
 		return nil, err
 	}
 	return connect.NewResponse(&api.SetLogArchiveResponse{}), nil
+}
+
+// taskKey identifies a task. Its id alone doesn't, because a slot that is created again counts from 1.
+type taskKey struct {
+	id      string
+	created int64 // as in api.LoggedTask
+}
+
+func keyOf(t *api.Task) taskKey { return taskKey{t.GetId(), t.GetCreatedAt().AsTime().UnixNano()} }
+
+// loggedTask is a task whose log a node has.
+type loggedTask struct {
+	taskKey
+	node string // id
+	run  uint64
+}
+
+const (
+	archivesLogs    = 12 // the command set since which agents archive logs
+	listLogsTimeout = 3 * time.Second
+	// maxTailedTasks is how far a request for just the newest lines goes back in each slot. A week of crashes would
+	// otherwise bury them.
+	maxTailedTasks = 6
+)
+
+// isTailOnly reports whether a request is for the newest lines, and doesn't search.
+func isTailOnly(m *api.LogsRequest) bool { return m.Tail >= 0 && m.Since == nil && m.Filter == nil }
+
+// jobOf returns the job that a request names, or nil.
+func jobOf(v state.View, m *api.LogsRequest) *api.Service {
+	if svc := v.Service(logSubject(m)); svc.GetSpec().GetMode() == api.ModeJob {
+		return svc
+	}
+	return nil
+}
+
+// logsQuery returns what to ask the nodes for a request, or nil if their archives can't add anything.
+func logsQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
+	q := &api.LogsQuery{Of: logSubject(m)}
+	name, _, _ := strings.Cut(q.Of, "/")
+	if v.Stack(name) == nil || v.Task(q.Of) != nil || m.Tail == 0 && checkLogSubject(v, m) == nil {
+		return nil
+	}
+	q.StackCreatedAt = v.Stack(name).CreatedAt
+	if job := jobOf(v, m); job != nil {
+		if newest := newestRun(job, v.TasksOf(job.Id)); newest > 0 && cmp.Or(m.Run, newest) == newest {
+			return nil
+		}
+		q.Run = m.Run
+	}
+	if isTailOnly(m) {
+		q.PerSlot = maxTailedTasks
+	}
+	return q
+}
+
+// listLogs asks all nodes, or the one with the id on, which of a request's tasks they have logs of. It also returns a
+// warning if some didn't answer, unless the request is for the newest lines, which the current tasks have.
+func (s *Server) listLogs(
+	ctx context.Context, v state.View, m *api.LogsRequest, on string,
+) (all []loggedTask, warning string) {
+	q := logsQuery(v, m)
+	if q == nil {
+		return nil, ""
+	}
+	nodes := slices.DeleteFunc(slices.Clone(v.Nodes()), func(n *api.Node) bool {
+		return on != "" && n.Id != on || state.AgentSet(n) < archivesLogs
+	})
+	ctx, cancel := context.WithTimeout(ctx, listLogsTimeout)
+	defer cancel()
+	answers, failures := askAll(ctx, s.Nodes, nodes, func() *api.Ask { return &api.Ask{What: &api.Ask_Logs{Logs: q}} })
+	var silent []string
+	for i, n := range nodes {
+		if failures[i] != nil {
+			silent = append(silent, n.Name)
+		}
+		for _, t := range answers[i].GetLogs() {
+			all = append(all, loggedTask{taskKey{t.Id, t.Created}, n.Id, t.Run})
+		}
+	}
+	if len(silent) == 0 || isTailOnly(m) && len(loggingTasks(v, m)) > 0 {
+		return all, ""
+	}
+	who := "node " + slices.Min(silent)
+	if len(silent) > 1 {
+		who += fmt.Sprintf(" and %d more", len(silent)-1)
+	}
+	return all, who + " didn't answer: the logs of removed tasks may be incomplete"
+}
+
+// removedTasks returns the listed tasks that a request selects and that the state no longer has. A task's name stands
+// for the newest task that had it, and a job for its newest run.
+func removedTasks(v state.View, m *api.LogsRequest, listed []loggedTask) (removed []loggedTask) {
+	slices.SortFunc(listed, func(a, b loggedTask) int { return cmp.Compare(b.created, a.created) })
+	job, inSlot := jobOf(v, m), map[string]int{}
+	for i, t := range listed {
+		slot, _, _ := strings.Cut(t.id, "#")
+		switch inSlot[slot]++; {
+		case keyOf(v.Task(t.id)) == t.taskKey:
+		case m.Task != "" && i > 0:
+		case isTailOnly(m) && inSlot[slot] > maxTailedTasks:
+		case job != nil && (t.run != listed[0].run || t.created < job.CreatedAt.AsTime().UnixNano()):
+		default:
+			removed = append(removed, t)
+		}
+	}
+	return removed
 }

@@ -20,30 +20,12 @@ import (
 )
 
 // Logs sends the log lines of a stack, a service, a job's newest run, a slot or a task, or the access logs of a stack
-// or a service, sorted by time. With `follow`, it includes tasks that are created later.
+// or a service, sorted by time. It includes removed tasks whose logs the nodes have archived, and with `follow`, tasks
+// that are created later.
 func (s *Server) Logs(
 	ctx context.Context, r *connect.Request[api.LogsRequest], out *connect.ServerStream[api.LogBatch],
 ) error {
-	v := s.Store.View()
-	m := r.Msg
-	id := spec.ServiceID(m.Stack, m.Service) // or a slot's id
-	slot := v.Slot(id)
-	if err := checkLogsOfSleeper(v, m); err != nil {
-		return err
-	}
-	switch {
-	case m.Access && (m.Task != "" || slot != nil):
-		return connect.NewError(connect.CodeInvalidArgument, errors.New(
-			"access logs belong to a stack or a service; each line names the task that responded"))
-	case m.Task != "":
-		if v.Task(m.Task) == nil {
-			return notFound(v, "task", m.Task)
-		}
-	case v.Stack(m.Stack) == nil:
-		return notFound(v, "stack", m.Stack)
-	case m.Service != "" && v.Service(id) == nil && slot == nil:
-		return notFound(v, "service", id)
-	}
+	v, m := s.Store.View(), r.Msg
 	if err := checkFilter(m); err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
@@ -56,14 +38,61 @@ func (s *Server) Logs(
 		on = n.Id
 	}
 	if m.Access {
-		return s.accessLogs(ctx, strings.TrimSuffix(id, "/"), on, m, out.Send)
+		if err := checkLogSubject(v, m); err != nil {
+			return err
+		}
+		return s.accessLogs(ctx, logSubject(m), on, m, out.Send)
 	}
-	f := follower{server: s, request: m, slot: slot, node: on, known: map[string]bool{}, nodeLogs: mergeLogs(ctx, m)}
+	listed, unasked := s.listLogs(ctx, v, m, on)
+	f := follower{server: s, request: m, node: on, known: map[taskKey]bool{}, nodeLogs: mergeLogs(ctx, m)}
 	defer f.close()
+	if listed != nil {
+		v = s.Store.View() // the nodes may have listed tasks that are newer than the first view
+	}
+	removed := removedTasks(v, m, listed)
+	if unasked != "" {
+		if err := out.Send(&api.LogBatch{Error: unasked}); err != nil {
+			return err
+		}
+	}
+	if err := checkLogSubject(v, m); err != nil && len(removed) == 0 {
+		return err
+	}
+	f.read(removed, false, m.Tail)
+	f.past = namesSlot(m)
+	f.discover(v, m.Tail)
 	return f.run(out.Send)
 }
 
-// checkLogsOfSleeper returns an error if a request is for logs that are gone because their service is asleep. A
+// logSubject returns the id of the stack, service, slot or task that a request names.
+func logSubject(m *api.LogsRequest) string {
+	return cmp.Or(m.Task, strings.TrimSuffix(spec.ServiceID(m.Stack, m.Service), "/"))
+}
+
+func namesSlot(m *api.LogsRequest) bool { return m.Task == "" && strings.Contains(m.Service, ".") }
+
+// checkLogSubject returns an error if the state doesn't have what a request names.
+func checkLogSubject(v state.View, m *api.LogsRequest) error {
+	if err := checkLogsOfSleeper(v, m); err != nil {
+		return err
+	}
+	switch id := logSubject(m); {
+	case m.Access && (m.Task != "" || v.Slot(id) != nil):
+		return connect.NewError(connect.CodeInvalidArgument, errors.New(
+			"access logs belong to a stack or a service; each line names the task that responded"))
+	case m.Task != "":
+		if v.Task(id) == nil {
+			return notFound(v, "task", id)
+		}
+	case v.Stack(m.Stack) == nil:
+		return notFound(v, "stack", m.Stack)
+	case m.Service != "" && v.Service(id) == nil && v.Slot(id) == nil:
+		return notFound(v, "service", id)
+	}
+	return nil
+}
+
+// checkLogsOfSleeper returns an error if a request is for tasks that are gone because their service is asleep. A
 // request that follows the service or its slot waits for the next tasks instead.
 func checkLogsOfSleeper(v state.View, m *api.LogsRequest) error {
 	id := spec.ServiceID(m.Stack, m.Service)
@@ -103,20 +132,26 @@ type follower struct {
 	server  *Server
 	request *api.LogsRequest
 	node    string // id: only of tasks there; empty: all
-	known   map[string]bool
-	open    int       // number of nodes' logs that haven't ended
-	slot    *api.Slot // whose attempts are sent one after another; nil: the request names no slot
-	past    bool      // with slot: the open log is of an attempt that has ended
+	known   map[taskKey]bool
+	queue   []queuedTask // known, but not read yet
+	open    int          // number of nodes' logs that haven't ended
+	past    bool         // the open logs are of a slot's ended attempts, which are sent one after another
+}
+
+type queuedTask struct {
+	*api.Task
+	tail int32
 }
 
 func (f *follower) run(out func(*api.LogBatch) error) error {
 	w := f.server.Watch()
 	defer w.Stop()
-	f.more(true)
+	f.more()
+	f.start()
 	for {
 		if f.open == 0 && (!f.request.Follow || f.over()) {
 			if f.request.Run > 0 {
-				f.more(false) // a task may have started and ended since the last call
+				f.more() // a task may have started and ended since the last call
 			}
 			if f.open == 0 {
 				return nil
@@ -130,13 +165,13 @@ func (f *follower) run(out func(*api.LogBatch) error) error {
 			if err != nil {
 				return fmt.Errorf("cannot read the logs: %w", err)
 			}
-			if f.open -= ended; ended > 0 && f.slot != nil {
-				f.more(f.past)
+			if f.open -= ended; ended > 0 && namesSlot(f.request) {
+				f.more()
 			}
 		case <-w.Wake():
 			w.Take()
 			if f.request.Follow {
-				f.more(false)
+				f.more()
 			}
 		}
 	}
@@ -157,33 +192,50 @@ func (f *follower) over() bool {
 	return st == nil || st.Stopped
 }
 
-// more adds the logs of the tasks that are new; after the first call, from their first line.
-func (f *follower) more(first bool) {
+// discover queues the tasks of a view that are new, to be read from their last tail lines on.
+func (f *follower) discover(v state.View, tail int32) {
+	for _, t := range loggingTasks(v, f.request) {
+		if t.NodeId != "" && !f.known[keyOf(t)] && (f.node == "" || t.NodeId == f.node) {
+			f.known[keyOf(t)] = true
+			f.queue = append(f.queue, queuedTask{t, tail})
+		}
+	}
+}
+
+// more adds the logs whose turn it is. Tasks that are newer than the request are read from their first line.
+func (f *follower) more() {
+	if f.request.Follow || f.request.Run > 0 {
+		f.discover(f.server.Store.View(), -1)
+	}
 	if f.past && f.open > 0 {
 		return
 	}
-	f.past = false
-	byNode := map[string][]string{}
-	for _, t := range f.tasks() {
-		if t.NodeId == "" || f.known[t.Id] || f.node != "" && t.NodeId != f.node {
-			continue
+	byTail := map[int32][]loggedTask{}
+	for f.past = false; len(f.queue) > 0 && !f.past; f.queue = f.queue[1:] {
+		t := f.queue[0]
+		byTail[t.tail] = append(byTail[t.tail], loggedTask{taskKey: keyOf(t.Task), node: t.NodeId})
+		f.past = namesSlot(f.request) && state.Ended(t.Status.GetState())
+	}
+	for tail, tasks := range byTail {
+		f.read(tasks, f.request.Follow, tail)
+	}
+}
+
+// read adds the logs of tasks, with one request to each of their nodes.
+func (f *follower) read(tasks []loggedTask, follow bool, tail int32) {
+	byNode := map[string]*api.LogRequest{}
+	for _, t := range tasks {
+		ask := byNode[t.node]
+		if ask == nil {
+			ask = &api.LogRequest{Follow: follow, Tail: tail, Since: f.request.Since, Filter: f.request.Filter}
+			byNode[t.node] = ask
 		}
-		f.known[t.Id] = true
-		byNode[t.NodeId] = append(byNode[t.NodeId], t.Id)
-		if f.past = f.slot != nil && state.Ended(t.Status.GetState()); f.past {
-			break
-		}
+		ask.TaskIds, ask.Created = append(ask.TaskIds, t.id), append(ask.Created, t.created)
 	}
-	ask := &api.LogRequest{
-		Follow: f.request.Follow, Tail: f.request.Tail, Since: f.request.Since, Filter: f.request.Filter,
-	}
-	if !first {
-		ask.Tail = -1
-	}
-	for node, tasks := range byNode {
+	for node, ask := range byNode {
 		f.open++
 		f.add(func(ctx context.Context, emit func(*api.LogBatch) error) error {
-			err := f.server.logsOn(ctx, node, tasks, ask, emit)
+			err := f.server.logsOn(ctx, node, ask, emit)
 			if errors.Is(err, context.Canceled) {
 				return nil
 			}
@@ -193,9 +245,7 @@ func (f *follower) more(first bool) {
 }
 
 // logsOn passes on the logs of tasks on a node. When they are followed, it continues after the node has reconnected.
-func (s *Server) logsOn(
-	ctx context.Context, node string, tasks []string, ask *api.LogRequest, emit func(*api.LogBatch) error,
-) error {
+func (s *Server) logsOn(ctx context.Context, node string, ask *api.LogRequest, emit func(*api.LogBatch) error) error {
 	connects := func() bool {
 		soon, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
@@ -207,9 +257,10 @@ func (s *Server) logsOn(
 	}
 	cursor := logcursor.New(ask.Since, ask.Tail)
 	for again := false; ; again = true {
-		began, failed, next := time.Now(), false, &api.LogRequest{Follow: ask.Follow, Filter: ask.Filter}
+		began, failed := time.Now(), false
+		next := &api.LogRequest{Follow: ask.Follow, Filter: ask.Filter, Created: ask.Created}
 		next.Since, next.Tail = cursor.Open(began)
-		err := s.LogSource.Logs(ctx, map[string][]string{node: tasks}, next, func(b *api.LogBatch) error {
+		err := s.LogSource.Logs(ctx, map[string][]string{node: ask.TaskIds}, next, func(b *api.LogBatch) error {
 			failed = failed || b.Error != ""
 			cursor.Advance(b)
 			return emit(b)
@@ -218,7 +269,7 @@ func (s *Server) logsOn(
 			return err
 		}
 		for !wake.Sleep(ctx, time.Second/4) || !connects() { // its old session takes a moment to end
-			if ctx.Err() != nil || !slices.ContainsFunc(tasks, live) {
+			if ctx.Err() != nil || !slices.ContainsFunc(ask.TaskIds, live) {
 				return ctx.Err()
 			}
 			if leader, _ := s.Store.Leader(); leader != s.NodeID { // no node will connect
@@ -228,26 +279,26 @@ func (s *Server) logsOn(
 	}
 }
 
-func (f *follower) tasks() []*api.Task {
-	v := f.server.Store.View()
-	if f.request.Task != "" {
-		if t := v.Task(f.request.Task); t != nil {
+// loggingTasks returns the tasks in the state that a request selects.
+func loggingTasks(v state.View, m *api.LogsRequest) []*api.Task {
+	if m.Task != "" {
+		if t := v.Task(m.Task); t != nil {
 			return []*api.Task{t}
 		}
 		return nil
 	}
-	if f.slot != nil {
-		return attempts(v, f.slot)
+	if namesSlot(m) {
+		return v.TasksIn(logSubject(m))
 	}
 	var all []*api.Task
-	for _, svc := range v.ServicesOf(f.request.Stack) {
-		if f.request.Service == "" || svc.Name == f.request.Service {
+	for _, svc := range v.ServicesOf(m.Stack) {
+		if m.Service == "" || svc.Name == m.Service {
 			all = append(all, v.TasksOf(svc.Id)...)
 		}
 	}
-	job := v.Service(spec.ServiceID(f.request.Stack, f.request.Service))
-	if f.request.Service != "" && job.GetSpec().GetMode() == api.ModeJob {
-		run := cmp.Or(f.request.Run, newestRun(job, all))
+	job := v.Service(spec.ServiceID(m.Stack, m.Service))
+	if m.Service != "" && job.GetSpec().GetMode() == api.ModeJob {
+		run := cmp.Or(m.Run, newestRun(job, all))
 		all = slices.DeleteFunc(all, func(t *api.Task) bool { return t.Run != run })
 	}
 	return all

@@ -41,6 +41,11 @@ func mergeLogs(ctx context.Context, m *api.LogsRequest) *nodeLogs {
 	if m.Follow {
 		n.merge.Patience = patience
 	}
+	return n
+}
+
+// start starts to merge. The first logs are added before, so that none overtakes the older lines of another.
+func (n *nodeLogs) start() {
 	n.running.Go(func() {
 		for {
 			all, err := n.merge.Next(n.ctx)
@@ -53,7 +58,6 @@ func mergeLogs(ctx context.Context, m *api.LogsRequest) *nodeLogs {
 			}
 		}
 	})
-	return n
 }
 
 func (n *nodeLogs) close() {

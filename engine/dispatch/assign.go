@@ -87,6 +87,7 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 	}
 	as.Stack, as.Service, as.Labels = svc.Stack, svc.Name, svc.Spec.Labels
 	as.Mode, as.Ports, as.Aliases = svc.Spec.Mode, svc.Spec.Ports, svc.Spec.Aliases
+	as.StackCreatedAt, as.Run = a.view.Stack(svc.Stack).GetCreatedAt(), t.Run
 	names := state.NamesOf(a.view, t)
 	as.Labels = names.FillMap(as.Labels)
 	as.Revision, as.Generations = t.Revision.GetId(), t.Generations

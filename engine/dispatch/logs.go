@@ -39,7 +39,7 @@ const confirmWithin = 5 * time.Second
 
 // Logs requests the logs of tasks, given by node, or the nodes' access logs, and passes them to emit until all nodes
 // have sent their last line, ctx ends, or emit fails. For a node that isn't connected or doesn't answer, it emits a
-// batch with an error.
+// batch with an error. ask.Created may only be set for a single node.
 func (d *Dispatcher) Logs(
 	ctx context.Context, byNode map[string][]string, ask *api.LogRequest, emit func(*api.LogBatch) error,
 ) error {
@@ -63,7 +63,7 @@ func (d *Dispatcher) Logs(
 	for node, tasks := range byNode {
 		request := &api.LogRequest{
 			Subscription: id, TaskIds: tasks, Follow: ask.Follow, Tail: ask.Tail, Since: ask.Since,
-			AccessOf: ask.AccessOf, Filter: ask.Filter,
+			AccessOf: ask.AccessOf, Filter: ask.Filter, Created: ask.Created,
 		}
 		s := d.queue(node, &api.EngineMessage{Kind: &api.EngineMessage_Logs{Logs: request}})
 		if s == nil {

@@ -33,6 +33,7 @@ func serve(port string) {
 	if err != nil {
 		log.Fatal(err)
 	}
+	fmt.Println("listening")
 	log.Fatal(http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body := "data"
 		if upstream := os.Getenv("UPSTREAM"); upstream != "" && r.URL.Path != "/health" {
@@ -106,8 +107,12 @@ func TestSleepWakeAndScaleUp(t *testing.T) {
 	}
 	sleep()
 	f.refused("n1", "service shop/db is asleep", "exec", "shop/db", "true")
+	starts := strings.Count(f.on("n1", "logs", "shop/db"), "listening")
 	request()
 	sleep()
+	if got := f.on("n2", "logs", "shop/db"); starts == 0 || strings.Count(got, "listening") != starts+1 {
+		t.Errorf("after %d starts and one more, the log of the sleeping service is %q", starts, got)
+	}
 	lead := f.leader("n1")
 	for ; lead == "n1"; lead = f.leader("n1") { // the node that holds the requests has to survive
 		f.kill("n1")

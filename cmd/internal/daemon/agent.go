@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"net"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"orch/agent"
 	"orch/agent/dataplane"
 	"orch/engine/api"
+	"orch/engine/membership/datadir"
 	"orch/engine/security/ca"
 )
 
@@ -49,6 +51,7 @@ func (d *Daemon) keepAgent(ctx context.Context) error {
 		NodeID: d.folder.ID, Name: m.Name, Cluster: m.ClusterId, Dir: d.folder.Dir, Address: address,
 		Engines: d.engines, TLS: d.wallet.Client(ca.ProtoHTTP), Peers: peers,
 		Trust: d.trust, Trusts: d.trustChanged.C(), Membership: d.setMembership, Refused: d.refused,
+		LogDir: filepath.Join(d.folder.Dir, datadir.LogArchive), LogArchiveSize: m.LogArchiveSize,
 		Version: d.cfg.Version, Logger: d.log,
 	})
 	if err != nil {

@@ -195,7 +195,8 @@ func (s *snapshot) eventSubject(e *api.Event) cell {
 	}
 	service := s.linkToService(spec.ServiceID(e.Stack, e.Service))
 	switch {
-	case e.Task != "" && slices.ContainsFunc(s.tasks.Tasks, func(t *api.Task) bool { return t.Id == e.Task }):
+	case e.Task != "" && slices.ContainsFunc(s.tasks.Tasks, func(t *api.Task) bool { return t.Id == e.Task }),
+		e.Task != "" && e.Type == "task.failed" && s.stack(e.Stack) != nil: // its log outlives it
 		return linked("task", e.Task, true)
 	case e.Task != "":
 		_, name := spec.SplitServiceID(e.Task)

@@ -5,9 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
-	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -19,16 +17,9 @@ import (
 	"orch/engine/spec"
 )
 
-// jobTasksLife is how long it may go unnoticed that the log of a run is gone.
-const jobTasksLife = 10 * time.Second
-
 // job is the view of a job: its runs, and the log of the newest or of a chosen one.
 func (s *session) job(id string, q url.Values) content {
 	path := pathOf("job", id)
-	var kept recent[api.ListTasksResponse]
-	listTasks := func(ctx context.Context) (*connect.Response[api.ListTasksResponse], error) {
-		return s.client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Service: id, All: true}))
-	}
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		r, err := answer(s.client.ListJobs(ctx, connect.NewRequest(&api.ListJobsRequest{Job: id})))
 		if err != nil {
@@ -38,18 +29,13 @@ func (s *session) job(id string, q url.Values) content {
 			return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no job %q", id))
 		}
 		j := r.Jobs[0]
-		kept.refresh(ctx, fmt.Sprint(j.Active.GetNumber(), j.Last.GetNumber()), jobTasksLife, listTasks)
-		hasLog := func(run *api.JobRun) bool {
-			return run.Outcome == "" || kept.err != nil ||
-				slices.ContainsFunc(kept.response.GetTasks(), func(t *api.Task) bool { return t.Run == run.Number })
-		}
 		var tasks *tree.Element
 		if live := snap.tasksOf(func(t *api.Task) bool { return t.ServiceId == id }); len(live) > 0 {
 			tasks = taskList(snap, live, nil, path, q)
 		}
 		return pageOf(
 			jobHeading(snap, j).element(), jobProblem(j),
-			group("lists", "column span-4", jobRunList(j, logRun(q), hasLog), tasks), logCard(path, q, "span-8"),
+			group("lists", "column span-4", jobRunList(j, logRun(q)), tasks), logCard(path, q, "span-8"),
 		), nil
 	}
 }
@@ -83,8 +69,8 @@ func jobProblem(j *api.JobStatus) *tree.Element {
 	return n.element("problem")
 }
 
-// jobRunList returns the card with the runs of a job. Those that still have a log link to it.
-func jobRunList(j *api.JobStatus, chosen uint64, hasLog func(*api.JobRun) bool) *tree.Element {
+// jobRunList returns the card with the runs of a job. Each links to its log, unless it was missed.
+func jobRunList(j *api.JobStatus, chosen uint64) *tree.Element {
 	c := card{Title: "Runs", Class: "service-list"}
 	if chosen > 0 {
 		c.More = link{"Follow the latest", pathOf("job", j.Id)}
@@ -98,7 +84,7 @@ func jobRunList(j *api.JobStatus, chosen uint64, hasLog func(*api.JobRun) bool) 
 			Name: link{Text: fmt.Sprint("Run ", run.Number)}, State: jobRunBadge(run), Details: jobRunDetails(run),
 			Reason: run.Reason, IsCurrent: run.Number == chosen,
 		}
-		if hasLog(run) {
+		if run.Outcome != api.OutcomeMissed {
 			e.Name.Address = fmt.Sprint(pathOf("job", j.Id), "?run=", run.Number)
 		}
 		items = append(items, element(fmt.Sprint("run:", run.Number), "service-entry", e))

@@ -68,7 +68,7 @@ func TestJobView(t *testing.T) {
 	for _, want := range []string{"Run 2 failed", "took 1m30s · exit code 7", "/job/shop/web?run=2", "Run 1"} {
 		require.Contains(t, page, want)
 	}
-	require.NotContains(t, page, "?run=1")
+	require.Contains(t, page, "?run=1", "its log outlives its task")
 	require.Equal(t, page, c.text(t, "/service/shop/web"))
 	require.Contains(t, c.text(t, "/job/shop/web?run=2"), "Log of run 2")
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"html"
@@ -24,6 +25,7 @@ type serviceCluster struct {
 	status      *api.ServiceStatus
 	explanation *api.Explanation      // nil: the call fails
 	usage       *api.GetUsageResponse // nil: the call fails
+	explainErr  error
 	usageCalls  int
 	job         *api.JobStatus
 }
@@ -39,7 +41,7 @@ func (c *serviceCluster) Explain(
 	context.Context, *connect.Request[api.ExplainRequest],
 ) (*connect.Response[api.Explanation], error) {
 	if c.explanation == nil {
-		return nil, errors.New("no explanation")
+		return nil, cmp.Or(c.explainErr, errors.New("no explanation"))
 	}
 	return connect.NewResponse(c.explanation), nil
 }
@@ -166,6 +168,12 @@ func TestTaskView(t *testing.T) {
 	page := c.text(t, address)
 	require.Contains(t, page, "<strong>Failed</strong>")
 	require.NotContains(t, page, `id="console"`)
+}
+
+func TestRemovedTaskHasItsLog(t *testing.T) {
+	c := newServiceCluster(1)
+	c.explainErr = connect.NewError(connect.CodeNotFound, errors.New("there is no task"))
+	require.Contains(t, c.text(t, "/task/shop/web.2%231"), `id="log"`)
 }
 
 func TestLogSearch(t *testing.T) {

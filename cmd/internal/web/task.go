@@ -28,6 +28,10 @@ func (s *session) task(id string, q url.Values) content {
 		for _, slot := range explanation.response.GetSlots() {
 			t = cmp.Or(t, taskNamed(slot.Tasks, id))
 		}
+		if stack, _ := spec.SplitServiceID(id); t == nil && connect.CodeOf(explanation.err) == connect.CodeNotFound &&
+			strings.Contains(id, "#") && snap.stack(stack) != nil {
+			return removedTask(id, q), nil
+		}
 		if t == nil {
 			gone := connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no task %q", id))
 			return nil, cmp.Or(explanation.err, error(gone))
@@ -50,6 +54,13 @@ func (s *session) task(id string, q url.Values) content {
 			taskHeading(snap, t).element(), taskProblem(t), charts, logCard(pathOf("task", id), q, logClass), console,
 		}, diagnosisFolds(snap, id, explanation)...)...), nil
 	}
+}
+
+// removedTask is the view of a task that the cluster no longer lists.
+func removedTask(id string, q url.Values) *tree.Element {
+	n := notice{Tone: idle, Title: link{Text: "The cluster has no record of this task"},
+		Text: []string{"If it has ended and was removed, its node keeps the log for up to 7 days."}}
+	return pageOf(heading{Title: taskName(id)}.element(), n.element("problem"), logCard(pathOf("task", id), q, ""))
 }
 
 // taskNamed returns the task with an id, or nil.

@@ -16,7 +16,7 @@ import (
 func clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Create, inspect, back up and maintain a cluster"}
 	cmd.AddCommand(clusterToken(), clusterLogin(), clusterInfo(), clusterDoctor(), clusterUI(), clusterBackup(),
-		clusterCA(), clusterAutolock(), clusterUnlockKey(), clusterTrust())
+		clusterCA(), clusterAutolock(), clusterUnlockKey(), clusterTrust(), clusterLogArchive())
 	for _, c := range []*cobra.Command{
 		clusterInit(), clusterLeave(), clusterRestore(), clusterAdvertise(), clusterReconnect(), clusterRecover(),
 		clusterUnlock(),

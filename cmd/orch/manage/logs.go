@@ -15,6 +15,9 @@ func logsCommand() *cobra.Command {
 order, so a crash can still be read after the restart. For a job, it is the
 output of the latest run.
 
+Nodes keep the output of ended tasks for up to 7 days, so this includes failed
+canaries and services that are asleep. See "orch cluster log-archive".
+
 With --access, print the requests to the routes of a stack or a service, from
 all nodes. Only routes with access_log = True log requests.`,
 		Example: "  orch logs -f shop\n  orch logs shop/web --tail 20\n" +

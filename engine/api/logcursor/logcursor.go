@@ -53,7 +53,9 @@ func (c *Cursor) Advance(b *api.LogBatch) {
 		if last, known := c.skip[from]; known && !at.After(last) {
 			return true
 		}
-		c.read[from] = at
+		if at.After(c.read[from]) { // the lines of an earlier task with the same id may arrive late
+			c.read[from] = at
+		}
 		return false
 	})
 }

@@ -41,6 +41,9 @@ const Layers = "layers"
 // BackupCache is the folder in which restic caches the repositories of the cluster's state.
 const BackupCache = "cluster-backup"
 
+// LogArchive is the folder in which an agent keeps the logs of ended tasks.
+const LogArchive = "log-archive"
+
 // Folder is an open data directory.
 type Folder struct {
 	Dir    string
@@ -252,7 +255,7 @@ func (f *Folder) Leave() error {
 	var failed error
 	names := []string{
 		"membership.json", "keys.json", "node-id", "host.json", "raft.db", "snapshots", Layers,
-		BackupCache, restoredFile, Clock,
+		BackupCache, restoredFile, Clock, LogArchive,
 	}
 	for _, name := range names {
 		failed = errors.Join(failed, os.RemoveAll(f.path(name)))

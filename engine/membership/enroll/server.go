@@ -96,7 +96,7 @@ func Membership(v state.View, node string) *api.Membership {
 	return &api.Membership{
 		ClusterId: c.Id, ClusterName: c.Name, NodeId: n.Id, Name: n.Name, Role: n.Role,
 		Roots: Roots(c.Trust), Bridges: c.Trust.Bridges, Engines: Engines(v),
-		Renew: issuer != "" && issuer != current,
+		Renew: issuer != "" && issuer != current, LogArchiveSize: c.LogArchiveSize,
 	}
 }
 

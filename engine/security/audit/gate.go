@@ -95,7 +95,8 @@ func (g *Gate) Ask(ctx context.Context, node string, query *api.Ask) (*api.Answe
 // onlyReads reports whether a query is known to leave its node as it is.
 func onlyReads(query *api.Ask) bool {
 	switch q := query.What.(type) {
-	case *api.Ask_Traffic, *api.Ask_Check, *api.Ask_Image, *api.Ask_Address, *api.Ask_Usage, *api.Ask_Backups:
+	case *api.Ask_Traffic, *api.Ask_Check, *api.Ask_Image, *api.Ask_Address, *api.Ask_Usage, *api.Ask_Backups,
+		*api.Ask_Logs:
 		return true
 	case *api.Ask_Images:
 		return len(q.Images.GetRemove()) == 0

@@ -36,7 +36,7 @@ function write(lines) {
     const source = l.task + " " + l.error, at = BigInt(l.at), isFirst = unjoinedTasks.delete(l.task);
     if (at <= shownLines.get(source)) continue;
     if (isFirst) log.append(logRow({gap: `Lines of ${l.task} may be missing here.`}));
-    newestLines.set(source, at);
+    if (at > (newestLines.get(source) ?? 0n)) newestLines.set(source, at); // tasks may have had the same name
     const row = logRow({time: l.time, task: l.task, text: l.text});
     if (l.error) row.className = "error";
     log.append(row);

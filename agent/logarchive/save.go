@@ -1,0 +1,96 @@
+package logarchive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+
+	"orch/agent/task"
+)
+
+// Source reads the logs of tasks, as runtimes do.
+type Source interface {
+	Logs(ctx context.Context, id string, opt task.LogOptions, emit func(task.Line) error) error
+}
+
+var (
+	errDiskFull = errors.New("the disk is nearly full")
+	errTooLarge = errors.New("the log is larger than the archive: see `orch cluster log-archive`")
+)
+
+// Wants reports whether a log is expected and has yet to be saved.
+func (a *Archive) Wants(k Key) bool {
+	t, ok := a.Expected(k.ID)
+	return ok && t.Key == k && a.size.Load() > 0 && a.Log(k) == nil
+}
+
+// Save stores the last lines of an ended task's log, or all if tail is negative. It does nothing unless the archive
+// wants the log, and leaves nothing behind if it fails.
+func (a *Archive) Save(ctx context.Context, t Task, from Source, tail int) error {
+	if !a.Wants(t.Key) {
+		return nil
+	}
+	if err := os.MkdirAll(a.cfg.Dir, 0o700); err != nil {
+		return err
+	}
+	a.tidy()
+	if d, err := a.cfg.Disk(); err != nil || d.Free < d.reserve() {
+		return cmp.Or(err, errDiskFull)
+	}
+	f, err := os.CreateTemp(a.cfg.Dir, "*"+unfinished)
+	if err != nil {
+		return err
+	}
+	defer a.remove(f.Name())
+	defer f.Close()
+	l, out := &Log{Task: t, Saved: a.cfg.Now().UnixNano()}, &boundedFile{a: a, f: f}
+	err = writeLines(ctx, out, l, func(emit func(task.Line) error) error {
+		return from.Logs(ctx, t.ID, task.LogOptions{Tail: tail, MaxLine: maxLine}, emit)
+	})
+	if err != nil {
+		return err
+	}
+	l.size, l.IsCut = onDisk(out.written), tail >= 0 && l.Lines >= tail
+	if err = writeHeader(f, l); err == nil && tail < 0 { // whoever settles for the last lines can't wait for the disk
+		err = f.Sync()
+	}
+	if err != nil {
+		return err
+	}
+	defer a.tidy()
+	return a.commit(f.Name(), l)
+}
+
+// commit adds a finished file to the archive, unless a later task has taken its id while it was read.
+func (a *Archive) commit(path string, l *Log) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if t, _ := a.Expected(l.ID); t.Key != l.Key || a.find(l.Key) != nil {
+		return nil
+	}
+	if err := os.Rename(path, a.path(l.Key)); err != nil {
+		return err
+	}
+	a.add(l)
+	return nil
+}
+
+// boundedFile is a file that fails once it has no room. It may borrow half of the disk's reserve, because older logs
+// are only deleted for a log that is complete.
+type boundedFile struct {
+	a       *Archive
+	f       *os.File
+	written int64
+}
+
+// Write implements io.Writer.
+func (b *boundedFile) Write(p []byte) (int, error) {
+	if b.written += int64(len(p)); onDisk(b.written) > b.a.size.Load() {
+		return 0, errTooLarge
+	}
+	if d, err := b.a.cfg.Disk(); err != nil || d.Free < d.reserve()/2 {
+		return 0, cmp.Or(err, errDiskFull)
+	}
+	return b.f.Write(p)
+}

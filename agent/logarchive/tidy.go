@@ -1,0 +1,70 @@
+package logarchive
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	keptDays = 7
+	keptLogs = 50000 // their headers are in memory
+	// maxReserve is the most space that the archive leaves free. On a small disk, it leaves a tenth.
+	maxReserve = 10 << 30
+)
+
+// Disk is the size and the free space of a file system, in bytes.
+type Disk struct{ Size, Free uint64 }
+
+func (d Disk) reserve() uint64 { return min(d.Size/10, maxReserve) }
+
+func diskOf(dir string) (Disk, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(dir, &st); err != nil {
+		return Disk{}, fmt.Errorf("cannot measure the free space of %q: %w", dir, err)
+	}
+	return Disk{Size: st.Blocks * uint64(st.Frsize), Free: st.Bavail * uint64(st.Frsize)}, nil
+}
+
+// steadyFor is how long the wall clock must run without a jump before logs expire by it.
+const steadyFor = time.Hour
+
+// clock is the wall clock and the monotonic clock at the start, or at the last jump.
+type clock struct{ wall, monotonic time.Time }
+
+// observe takes the present readings, and reports whether the wall clock can be believed.
+func (c *clock) observe(wall, monotonic time.Time) bool {
+	if c.wall.IsZero() || (wall.Sub(c.wall)-monotonic.Sub(c.monotonic)).Abs() > time.Minute {
+		*c = clock{wall.Round(0), monotonic}
+	}
+	return monotonic.Sub(c.monotonic) >= steadyFor
+}
+
+// tidy deletes the logs that have expired, and the oldest ones until the others have room.
+func (a *Archive) tidy() {
+	a.load()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	room := a.size.Load()
+	if d, err := a.cfg.Disk(); err == nil && d.Free < d.reserve() { // Save reports an error
+		room = min(room, a.used-min(a.used, d.reserve()-d.Free))
+	}
+	const life = keptDays * 24 * time.Hour
+	wall, now, count := a.cfg.Now(), time.Now(), len(a.logs)
+	isSteady := a.clock.observe(wall, now)
+	a.logs = slices.DeleteFunc(a.logs, func(l *Log) bool {
+		hasExpired := now.Sub(l.added) > life || isSteady && wall.Sub(time.Unix(0, l.Saved)) > life
+		if !hasExpired && a.used <= room && count <= keptLogs {
+			return false
+		}
+		a.remove(a.path(l.Key))
+		a.used, count = a.used-l.size, count-1
+		k := l.main()
+		if a.byTask[k] = slices.DeleteFunc(a.byTask[k], func(o *Log) bool { return o == l }); len(a.byTask[k]) == 0 {
+			delete(a.byTask, k)
+		}
+		return true
+	})
+}

@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
+	"orch/engine/api"
+	"orch/internal/bytesize"
+)
+
+func clusterLogArchive() *cobra.Command {
+	var text string
+	cmd := &cobra.Command{
+		Use: "log-archive", Short: "Show or set the space for the logs of ended tasks", Args: cli.Exactly(),
+		Long: `Each node keeps the output of ended tasks, compressed, for 7 days or up to a
+size, which is 1 GiB by default. The oldest logs are deleted first, also when
+the disk is nearly full. A smaller size takes effect immediately.`,
+		Example: "  orch cluster log-archive\n  orch cluster log-archive --size 5G",
+	}
+	cmd.Flags().StringVar(&text, "size", "", "the `size` on each node, such as 500M or 2G; 0 keeps no logs")
+	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
+		size := uint64(api.DefaultLogArchiveSize)
+		if cmd.Flags().Changed("size") {
+			bytes, ok := parseSize(text)
+			if !ok {
+				return cli.Exit(2, fmt.Sprintf("orch: invalid size %q: use a size such as 500M or 2G, or 0", text))
+			}
+			size = uint64(bytes)
+			request := connect.NewRequest(&api.SetLogArchiveRequest{Size: &size})
+			if _, err := client.SetLogArchive(cmd.Context(), request); err != nil {
+				return err
+			}
+		} else {
+			r, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
+			if err != nil {
+				return err
+			}
+			if c := r.Msg.Cluster; c.GetVersion() < 12 {
+				return errors.New("the cluster's engines have no log archive: upgrade them to this version")
+			} else if c.LogArchiveSize != nil {
+				size = *c.LogArchiveSize
+			}
+		}
+		if size == 0 {
+			return cli.Report(cmd, nil, "Nodes don't archive the logs of ended tasks.")
+		}
+		return cli.Report(cmd, nil, "Each node keeps the logs of ended tasks for 7 days, up to %s.",
+			bytesize.Format(size))
+	})
+	return cmd
+}
