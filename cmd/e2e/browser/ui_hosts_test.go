@@ -31,6 +31,9 @@ func TestUIOnHosts(t *testing.T) {
 	p.shows("cannot read config.json")
 	p.shows("acme/web:1.4.2 → acme/web:1.5.0")
 	p.inspect("overview", screen{360, 800}, screen{1280, 800}, screen{3840, 2160})
+	p.shows("release 1 is serving and healthy; release 2 was rolled back")
+	p.click(`#attention a[href^="/task/blog/app."]`)
+	p.until(`byId("log")?.innerText.includes("cannot read config.json")`)
 	p.tour([]stop{
 		{"stack-failed", "/stack/blog", "cannot read config.json"}, {"", "/service/blog/app", "acme/blog:5.1"},
 		{"rollout-failed", "/rollout/blog/app", "acme/blog:5.2"},
@@ -40,7 +43,14 @@ func TestUIOnHosts(t *testing.T) {
 		{"volumes", "/volumes", "blog/uploads"}, {"volume", "/volume/shop/data", "Restore"},
 		{"backups", "/backups", "shop/data"}, {"images", "/images", "Pulled from registries"},
 		{"secrets", "/secrets", "db-password"}, {"events", "/events", "blog"},
-		{"", "/", "Networks"}, {"stack", "/stack/shop", "Dependencies"}, {"service", "/service/shop/web", "Memory"},
+		{"", "/", "Networks"}, {"stacks", "/stacks", "shop.test"}, {"stack", "/stack/shop", "Dependencies"},
+		{"", "/service/shop/web", "9095 on every node"},
+	})
+	p.click("#environment-summary")
+	p.shows("<secret db-password>")
+	p.shows("Memory")
+	p.inspect("service")
+	p.tour([]stop{
 		{"task", "/task/shop/web.3%231", "Console"}, {"", "/service/shop/web", "Latest rollout"},
 		{"", "/rollout/shop/web", `r.wait_signal("promote")`},
 	})
@@ -51,6 +61,7 @@ func TestUIOnHosts(t *testing.T) {
 	p.inspect("rollout")
 	p.illustrate("rollout")
 	p.tour([]stop{{"", "/", "cannot read config.json"}})
+	p.until(`document.querySelector(".comparison")?.innerText.match(/%/g)?.length === 2`)
 	p.illustrate("overview")
 	p.types("#query", "sho")
 	p.shows("Show all")

@@ -30,10 +30,17 @@ type page struct {
 // desktop is a window in which the page shows its navigation without a menu.
 var desktop = chromedp.WindowSize(1440, 900)
 
+// withOwnContexts returns a command that doesn't touch the contexts of the user who runs the tests.
+func withOwnContexts(c *e2e.Local, args ...string) *e2e.Cmd {
+	cmd := c.Command(args...)
+	cmd.Env = append(cmd.Env, "ORCH_CONFIG="+c.Home+"/config")
+	return cmd
+}
+
 // openUI starts `orch ui` and opens its link in a browser.
 func openUI(t *testing.T, c *e2e.Local, args ...string) *page {
 	t.Helper()
-	ui := c.Command(append(args, "ui", "--no-browser")...)
+	ui := withOwnContexts(c, append(args, "ui", "--no-browser")...)
 	out, err := ui.StdoutPipe()
 	e2e.Must(t, err)
 	e2e.Must(t, ui.Start())
@@ -183,6 +190,67 @@ stack("shop", services = [web])`)
 	p.open(p.url + "/what-if?stack=shop&name=tag&value=v3")
 	p.shows("wait_signal promote")
 	c.Orch("down")
+}
+
+// A team gets buttons only for its own stack, once it has the grants. It rolls back a canary that waits, and then the
+// version before that, without the strategy.
+func TestUIOfATeam(t *testing.T) {
+	e2e.Requires(t, "chromium")
+	c := e2e.NewLocal(t)
+	path := c.Write("shop.star", `
+load("@orch//rollout.star", "canary")
+web = service("web", replicas = 2, runtime = "process", command = ["sleep", "987316"],
+    env = {"TAG": param("tag", default = "v1")}, rollback = rollout(monitor = "0s"),
+    update = rollout(strategy = canary, params = {"bake": "0s", "monitor": "0s", "promote": True}))
+stack(param("name", default = "shop"), services = [web])`)
+	c.Orch("run", "-d", path)
+	c.Orch("run", "-d", path, "--set", "name=blog")
+	c.Orch("operator", "add", "team", "--role", "deploy", "--stack", "sh*", "--out", "team.json")
+	e2e.Must(t, withOwnContexts(c, "context", "import", "team", "team.json").Run())
+	p := openUI(t, c, "--context", "team")
+	offers := func(path, want string) {
+		t.Helper()
+		p.open(p.url + path)
+		p.isAt(path)
+		p.until(fmt.Sprintf(`!!byId("head") && [...document.querySelectorAll("[name=action], #console")]
+			.map(e => e.value ?? e.id).join(" ") === %q`, want))
+	}
+	offers("/stack/shop", "stop")
+	offers("/task/shop/web.1%231", "")
+	offers("/service/shop/web", "")
+	p.shows("orch operator allow team process")
+	p.inspect("service-without-grant")
+	c.Orch("operator", "allow", "team", "process")
+	for _, path := range []string{"/stack/blog", "/service/blog/web", "/task/blog/web.1%231"} {
+		offers(path, "")
+	}
+	offers("/task/shop/web.1%231", "console")
+	offers("/service/shop/web", "scale restart")
+
+	next := c.Command("run", path, "--set", "tag=v2")
+	e2e.Must(t, next.Start())
+	p.click(promoteButton)
+	e2e.Must(t, next.Wait())
+	next = c.Command("run", path, "--set", "tag=v3")
+	e2e.Must(t, next.Start())
+	defer func() { _ = next.Wait() }() // its release is superseded
+	defer c.Orch("stack", "stop", "shop")
+	p.shows("Release 3 changes")
+	p.use(promoteButton, "")
+	p.click(`.notice a[href="/rollout/shop/web"]`)
+	p.isAt("/rollout/shop/web")
+	for i, to := range []string{"2", "1"} {
+		p.click(`button:has(+ .dialog [name=release][value="` + to + `"])`)
+		p.inspect("rollback-question")
+		p.click(".dialog:popover-open .confirm")
+		p.shows("Rolling shop/web back to its version in release " + to)
+		p.shows(fmt.Sprint("shop #", 4+i))
+		p.shows("Rolled back to the ")
+	}
+	p.shows("Rollback of shop/web")
+	p.shows("Roll back web.")
+	p.until(`!byId("main").innerText.includes("Strategy")`)
+	p.inspect("rollback")
 }
 
 // sharedPage returns a browser to which orch.test is a host.

@@ -20,6 +20,7 @@ db = service(
 web = service(
     "web",
     replicas = 3,
+    env = {"LOG_LEVEL": "info", "DB_PASSWORD": password},
     secrets = [password],
     ports = [port(8888, publish = 9095, protocol = "http")],
     routes = [route("shop.test", tls = "internal")],
