@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"os"
 )
@@ -19,6 +21,18 @@ func file(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	_, _ = w.Write(content) // the client may be gone
+}
+
+// migrate writes a schema's version to a file. Like real migration tools, it refuses a schema that is newer.
+func migrate(path, version string) error {
+	current, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if string(current) > version {
+		return fmt.Errorf("unknown schema %s", current)
+	}
+	return os.WriteFile(path, []byte(version), 0o644)
 }
 
 func appendTo(path, text string) error {

@@ -14,6 +14,7 @@
 // With the arguments "capture LINK PATTERN" it counts frames instead, and with "echo TEXT" it prints the text.
 // With "fail TEXT" it prints the text as an error, and exits with 1.
 // With "get URL" it is a health check, which exits with 0 if the response is 200.
+// With "migrate PATH VERSION" it writes the version to the file, and fails if that has a later one.
 //
 // It exits on SIGTERM, or $GRACE (such as 2s) later if that is set.
 package main
@@ -49,6 +50,12 @@ func main() {
 	if len(os.Args) == 3 && os.Args[1] == "get" {
 		if a, err := http.Get(os.Args[2]); err != nil || a.StatusCode != http.StatusOK {
 			log.Fatal(a, err)
+		}
+		return
+	}
+	if len(os.Args) == 4 && os.Args[1] == "migrate" {
+		if err := migrate(os.Args[2], os.Args[3]); err != nil {
+			log.Fatal(err)
 		}
 		return
 	}
