@@ -130,7 +130,8 @@ func (s *snapshot) nodeCharts(n *api.Node, history recent[api.GetUsageResponse])
 		return group("charts", "cards", failedPart("charts", history.err), now)
 	}
 	return group("charts", "cards",
-		draw("cpu", "CPU, last hour", chart.Percent, cpus), draw("memory", "Memory, last hour", chart.Bytes, memory), now)
+		draw("cpu", "CPU, last hour", chart.Percent, cpus),
+		draw("memory", "Memory, last hour", chart.Bytes, memory), now)
 }
 
 func (s *snapshot) nodeTasks(tasks []*api.Task, isFull bool, address string) *tree.Element {

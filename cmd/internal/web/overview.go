@@ -39,7 +39,7 @@ func (s *session) overview(q url.Values) content {
 		return pageOf(
 			element("summary", "heading", snap.summary(used)),
 			s.attention(ctx, snap, examiner.latest(), canaries, q.Get("all") == "attention"),
-			snap.stackCards(),
+			snap.stackCards(q.Get("all") == "stacks"),
 			snap.nodeCards(used),
 			snap.networkTable(q.Get("all") == "networks"),
 		), nil

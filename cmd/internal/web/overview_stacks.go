@@ -12,7 +12,7 @@ import (
 	"orch/engine/spec"
 )
 
-// How many stacks the overview shows, and how many services and URLs of each.
+// How many stacks the overview shows at first, and how many services and URLs of each.
 const (
 	shownStacks   = 12
 	shownServices = 5
@@ -36,12 +36,12 @@ type stackCardService struct {
 	Image, Count string // Count is its ready tasks, or its state if that says more
 }
 
-func (s *snapshot) stackCards() *tree.Element {
+func (s *snapshot) stackCards(isFull bool) *tree.Element {
 	if len(s.stacks) == 0 {
 		return card{}.element("no-stacks", noStacks.element("welcome"))
 	}
 	all := urgentFirst(s.stacks, shownStacks, func(st *api.StackStatus) tone { return s.stackBadge(st).Tone })
-	shown, more := firstOf(all, shownStacks, false, stacksSection.Address)
+	shown, more := firstOf(all, shownStacks, isFull, stacksSection.Address)
 	items := make([]*tree.Element, len(shown))
 	for i, st := range shown {
 		items[i] = element("stack:"+st.Stack, "overview-stack", s.stackCard(st))

@@ -183,7 +183,7 @@ func TestPagesSayOnceWhatServesAfterARollback(t *testing.T) {
 	}
 	p.snap.stacks[0], p.snap.nodes, p.snap.info.Leader = st, &api.ListNodesResponse{}, "n"
 	p.client = &stackCluster{cluster: c.cluster, releases: []*api.Release{{Number: 3, Reason: why}}}
-	overview := p.snap.stackCards().Render() + p.snap.problems([]doctor.Finding{{
+	overview := p.snap.stackCards(false).Render() + p.snap.problems([]doctor.Finding{{
 		About: "stack shop", Summary: status.AftermathOf(st).Summary(), Problem: why,
 		Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
 	}})[0].element("n").Render()
@@ -230,7 +230,7 @@ func TestOverviewStacks(t *testing.T) {
 	require.Equal(t, badge{"failing", bad}, c.State)
 	require.Equal(t, []link{{"shop.test", "https://shop.test"}}, c.URLs)
 	require.Equal(t, "failing 0/1", c.Services[1].Count)
-	require.Contains(t, (&snapshot{}).stackCards().Render(), "Deploy your first stack")
+	require.Contains(t, (&snapshot{}).stackCards(false).Render(), "Deploy your first stack")
 }
 
 func TestOverviewShowsACanaryAmongManyTasks(t *testing.T) {

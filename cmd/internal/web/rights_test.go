@@ -1,6 +1,7 @@
 package web
 
 import (
+	"errors"
 	"maps"
 	"regexp"
 	"slices"
@@ -134,6 +135,9 @@ func TestATeamIsNotOfferedWhatNeedsAGrant(t *testing.T) {
 	p.snap.info.Stacks, p.snap.tasks.Tasks[0].Version = []string{"shop"}, "a"
 	c.details.DeployRefusal, c.details.ClosedVersions = "`orch operator allow ci privileged`", []string{"a"}
 	p.has(p.openWith(c, "/service/shop/web")(), "allow ci privileged", `!action="/do"`)
+	p.has(p.openWith(c, "/task/shop/web.1%231")(), "web.1", `!id="console"`)
+	c.down = errors.New("the grants are unknown")
+	p.has(p.openWith(c, "/service/shop/web")(), "are unknown", `!action="/do"`)
 	p.has(p.openWith(c, "/task/shop/web.1%231")(), "web.1", `!id="console"`)
 
 	p.client.releases = []*api.Release{stackRelease(2, "shop:2"), stackRelease(1, "shop:1")}

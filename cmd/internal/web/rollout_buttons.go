@@ -34,8 +34,8 @@ func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
 		Label: capitalized(signal.Name), Title: capitalized(signal.Text), Action: "signal",
 		Fields: map[string]string{"service": r.Service, "signal": signal.Name, "rollout": r.Rollout.Id},
 	}
-	names, terms := versionNamesOf(r.Rollout), termsOf(r.Rollout)
-	subject := "the " + terms.Noun + " of " + r.Service
+	names := versionNamesOf(r.Rollout)
+	subject := "the " + termsOf(r.Rollout).Noun + " of " + r.Service
 	switch signal.Name {
 	case api.SignalPause:
 	case api.SignalResume:
@@ -51,12 +51,12 @@ func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
 		b.Style = danger
 		b.Ask = &question{Title: "Abort " + subject + "?", Confirm: "Abort and roll back"}
 		b.Ask.Text = []string{
-			fmt.Sprintf("The %s tasks stop, and the service goes back to %s.", terms.New, names.old),
+			fmt.Sprintf("The new tasks stop, and the service goes back to %s.", names.old),
 			fmt.Sprintf("Release %d fails, which can roll back its other services too.", r.Rollout.Release),
 		}
 		b.Title = "Return to " + names.old
 		if isOperatorRollback(r.Rollout) {
-			b.Ask.Confirm, b.Ask.Text = "Undo the rollback", b.Ask.Text[:1]
+			b.Ask.Confirm, b.Ask.Text = "Abort the rollback", []string{"The service then runs " + names.old + "."}
 		}
 	default:
 		b.Style, b.Title = primary, "Continue with the next step"

@@ -21,6 +21,9 @@ func versionNamesOf(r *api.Rollout) versionNames {
 	if from != to && from != "" && to != "" {
 		return versionNames{from, to, true}
 	}
+	if isOperatorRollback(r) && r.FromVersion == r.ToVersion { // it has taken over from a rollout
+		return versionNames{old: "the earlier version", new: "the earlier version"}
+	}
 	if isOperatorRollback(r) {
 		return versionNames{old: "the outgoing version", new: "the earlier version"}
 	}

@@ -46,7 +46,7 @@ func (s *session) service(id string, q url.Values) content {
 		rollout := s.rolloutNotice(ctx, snap, id)
 		rollout.Comparison = compareVersions(svc.Rollout, usage.response, usage.err)
 		s.loadDetails(ctx, &details, snap, id)
-		head := serviceHeading(snap, id, tasks, details.response.GetDeployRefusal())
+		head := serviceHeading(snap, id, tasks, details)
 		back, noRollback := rollback.button(ctx, s.client, snap, id)
 		head.Buttons = append(head.Buttons, back...)
 		problem := serviceProblem(svc, head.State, explanation.response, rollout.Tone != "")
@@ -66,7 +66,7 @@ func (s *session) service(id string, q url.Values) content {
 	}
 }
 
-func serviceHeading(snap *snapshot, id string, tasks []*api.Task, deployRefusal string) heading {
+func serviceHeading(snap *snapshot, id string, tasks []*api.Task, details serviceDetails) heading {
 	svc := snap.service(id)
 	stack, name := spec.SplitServiceID(id)
 	h := heading{Title: name, State: snap.serviceBadge(stack, svc)}
@@ -87,9 +87,10 @@ func serviceHeading(snap *snapshot, id string, tasks []*api.Task, deployRefusal 
 		text := rolloutStateOf(&api.RolloutStatus{Rollout: r}).badge.Text
 		h.Facts = append(h.Facts, fact{"Latest " + termsOf(r).Noun, cell{Text: text, Address: pathOf("rollout", id)}})
 	}
-	if deployRefusal != "" {
-		h.Text = "You need a grant to scale or restart it: " + strings.Join(strings.Fields(deployRefusal), " ")
-	} else if !snap.stack(stack).Stopped {
+	knowsGrants := len(snap.info.Stacks) == 0 || details.err == nil // only teams need any
+	if why := details.response.GetDeployRefusal(); why != "" {
+		h.Text = "You need a grant to scale or restart it. " + strings.Join(strings.Fields(why), " ")
+	} else if knowsGrants && !snap.stack(stack).Stopped {
 		h.Buttons = snap.offer(serviceButtons(id, svc)...)
 	}
 	return h

@@ -43,8 +43,8 @@ func serviceConfiguration(details serviceDetails) []*tree.Element {
 		return []*tree.Element{failedPart("configuration", details.err)}
 	}
 	svc, which := details.response.Service, ""
-	if rolloutIsOpen(details.response.Status.GetRollout()) {
-		which = " after the rollout"
+	if r := details.response.Status.GetRollout(); rolloutIsOpen(r) && len(r.Journal) > 0 { // it has begun
+		which = " after the " + termsOf(r).Noun
 	}
 	return []*tree.Element{
 		table{

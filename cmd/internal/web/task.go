@@ -45,7 +45,7 @@ func (s *session) task(id string, q url.Values) content {
 				if len(snap.info.Stacks) > 0 { // only teams need grants
 					s.loadDetails(ctx, &details, snap, t.ServiceId)
 				}
-				if !slices.Contains(details.response.GetClosedVersions(), t.Version) {
+				if details.err == nil && !slices.Contains(details.response.GetClosedVersions(), t.Version) {
 					console, logClass = element("enter", "console", id), "span-7"
 				}
 			}
