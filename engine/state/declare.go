@@ -25,7 +25,8 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	d := classifyDeclaration(old, current, s, version, stopped, w.set >= judgesAll)
 	d.rerun = !d.fresh && !d.newVersion && !d.scheduled && !d.onDemand && w.retriesRun(r, old)
 	pace := PaceOf(r, s.Name)
-	d.overtakes = pace != "" && !d.fresh && !w.Settled(old) && (d.begun || d.stalled || d.sameTarget)
+	d.overtakes = pace != "" && !d.fresh && !w.Settled(old) && (d.begun || d.stalled || d.sameTarget) ||
+		mayYetKeep(current)
 	u := decideUpdate(d)
 	if u.kind == createRow {
 		w.createService(r, old, s, version, stopped)
@@ -58,9 +59,7 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 		if !d.unproven {
 			ro.From = w.keepRunning(old, ro.From)
 		}
-		if pace != "" {
-			w.aimAtWhatRan(ro, old, current)
-		}
+		w.aimAtWhatRan(ro, old, current, pace != "")
 		svc.RolloutId = ro.Id
 		w.put(rolloutTable, ro)
 	case adoptRollout:

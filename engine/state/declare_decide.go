@@ -25,7 +25,7 @@ type declaration struct {
 	sameTarget bool // that rollout leads to the declared version
 	stalled    bool // that rollout is halted or has failed
 	rolledOut  bool // that rollout has succeeded
-	overtakes  bool // the release is a rollback, and the service's rollout is unfinished in either direction
+	overtakes  bool // its rollout is unfinished, and the release is a rollback or can't know where that will end
 
 	judged   bool // the command set is judgesAll or later
 	unproven bool // no release with this service has succeeded yet

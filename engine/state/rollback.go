@@ -24,9 +24,9 @@ func PaceOf(r *api.Release, service string) string {
 
 func skipsStrategy(pace string) bool { return pace == api.PacePolicy || pace == api.PaceNow }
 
-// skipsTurn reports whether the step of a service waits for no other. Beside the rollback of a single service, the
-// other steps are updates that were in progress.
-func skipsTurn(r *api.Release, service string) bool {
+// SkipsTurn reports whether a service goes back without waiting for jobs and for the updates of others. Beside the
+// rollback of a single service, those were in progress before. r may be nil.
+func SkipsTurn(r *api.Release, service string) bool {
 	pace := PaceOf(r, service)
 	return pace == api.PaceNow || pace != "" && len(r.Origins) > 0
 }
@@ -58,6 +58,11 @@ func RollbackPolicy(s *api.ServiceSpec) *api.RolloutPolicy {
 func (v View) SkipsJob(r *api.Release, job string) bool {
 	says := func(o *api.Release) bool { return spec.Find(o.Spec.Services, job).GetJob().GetSkipsRollbacks() }
 	target := cmp.Or(r.Origins[job], r.Repeats)
+	stable := v.Release(r.Stack, v.Stack(r.Stack).GetStableRelease())
+	if stable != nil && (target > stable.Number || TakesDataBack(stable) && target > stable.Repeats &&
+		target < stable.Number) {
+		return false // it goes forward, so the data may lack the job's work
+	}
 	return says(r) || target > 0 && slices.ContainsFunc(v.Releases(r.Stack), func(o *api.Release) bool {
 		return o.Number > target && says(o)
 	})
@@ -82,18 +87,23 @@ func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 	return action
 }
 
-// aimAtWhatRan makes ro, a new rollout of a rollback, return to the version that runs if it fails. The stable version
-// may be its own target. current is the rollout that it supersedes, or nil.
-func (w *writer) aimAtWhatRan(ro *api.Rollout, old *api.Service, current *api.Rollout) {
-	isOpen := current.GetOutcome() == "" || Halted(current)
+// aimAtWhatRan changes where the new rollout ro returns to if it fails, where the stable version won't do: that may be
+// its own target, or what a rollback is leaving. current is the rollout that it supersedes, or nil.
+func (w *writer) aimAtWhatRan(ro *api.Rollout, old *api.Service, current *api.Rollout, isRollback bool) {
 	switch {
-	case old.Version != ro.ToVersion && w.servesEverywhere(old, old.Version):
+	case isRollback && old.Version != ro.ToVersion && w.servesEverywhere(old, old.Version):
 		ro.From, ro.FromVersion, ro.FromRelease = old.Spec, old.Version, old.Release
-	case current.GetFromRelease() > 0 && isOpen:
-		ro.From, ro.FromVersion, ro.FromRelease = current.From, current.FromVersion, current.FromRelease
-	case current.GetHasRun() && current.Phase == api.PhaseRollback && isOpen:
+	case current == nil || current.Outcome != "" && !Halted(current):
+	case mayYetKeep(current), current.Kept, current.Plain && current.Phase == api.PhaseForward && !isRollback:
 		ro.From, ro.FromVersion, ro.FromRelease = current.To, current.ToVersion, current.Release
+	case current.FromRelease > 0:
+		ro.From, ro.FromVersion, ro.FromRelease = current.From, current.FromVersion, current.FromRelease
 	}
+}
+
+// mayYetKeep reports whether a rollout is rolling back to a version that may refuse the service's data. nil isn't.
+func mayYetKeep(r *api.Rollout) bool {
+	return r.GetHasRun() && r.Phase == api.PhaseRollback && r.Outcome == "" && spec.Exclusive(r.To.GetTask()) != ""
 }
 
 // servesEverywhere reports whether a service has slots, and a version serves in each of them.

@@ -100,6 +100,10 @@ func (w *writer) advance(a *api.RolloutAdvance) {
 	} else {
 		w.put(rolloutTable, r)
 	}
+	// Whatever becomes of the release, later failures must not return to the version that the service has just left.
+	if r.Plain && a.Outcome == api.OutcomeSucceeded || r.FromRelease > 0 && a.Outcome == api.OutcomeRolledBack {
+		w.markStable(w.Service(r.ServiceId))
+	}
 	for _, s := range a.Slots {
 		if svc := w.Service(s.GetServiceId()); s.GetId() == "" || svc == nil || s.ServiceId != r.ServiceId {
 			continue

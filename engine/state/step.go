@@ -193,7 +193,7 @@ func (w *writer) restore(r *api.Release, step *api.ReleaseStep, failed bool) {
 	svc := shallowService(old)
 	ro := w.Rollout(old.RolloutId)
 	switch {
-	case ro.GetKept() && ro.Release == r.Number: // its rollback has been tried
+	case ro.GetPlain() && ro.Release == r.Number: // it is going back already, or that has been tried
 		return
 	case step.Action == api.ActionRollout && ro != nil && ro.Release == r.Number:
 		if !failed && old.StableSpec != nil {

@@ -30,7 +30,7 @@ func order(r *api.Release) {
 				seen[on] = true
 				other := steps[on]
 				switch {
-				case other == nil:
+				case other == nil, SkipsTurn(r, step.Service) && !goesDown(r, other):
 					visit(on)
 				case other.Action == api.ActionChange, other.Action == api.ActionScale,
 					step.Action == api.ActionCreate && other.Action == api.ActionCreate && r.Spec.MaxParallel == 0:
@@ -39,11 +39,15 @@ func order(r *api.Release) {
 				}
 			}
 		}
-		if !skipsTurn(r, step.Service) {
-			visit(step.Service)
-		}
+		visit(step.Service)
 		slices.Sort(step.After)
 	}
+}
+
+// goesDown reports whether a step of a rollback stops its service first. Dependents that started meanwhile might fail.
+func goesDown(r *api.Release, step *api.ReleaseStep) bool {
+	return step.Action == api.ActionRollout && PaceOf(r, step.Service) != "" &&
+		RollbackPolicy(spec.Find(r.Spec.Services, step.Service)).Order == api.OrderStopFirst
 }
 
 // provesImages is the command set since which proveImagesFirst applies.
@@ -68,6 +72,8 @@ func (w *writer) proveImagesFirst(r *api.Release) {
 			if image != old.StableSpec.GetTask().GetImage() {
 				startFirst[image] = append(startFirst[image], s.Name)
 			}
+		case len(s.Update.Before) > 0, !slices.EqualFunc(old.Spec.GetTask().GetHostPorts(), s.Task.HostPorts, samePort):
+			// The others may need its migration, or a port that it gives up.
 		case image != old.Spec.GetTask().GetImage():
 			stopFirst = append(stopFirst, step)
 		}
@@ -97,6 +103,8 @@ func (w *writer) proveImagesFirst(r *api.Release) {
 		step.After = slices.Compact(step.After)
 	}
 }
+
+func samePort(a, b *api.HostPort) bool { return a.Port == b.Port }
 
 // Startable returns the steps of a release that may start now: those whose predecessors are done,
 // no more at once than max_parallel. Services are removed last.
@@ -133,7 +141,7 @@ func Startable(r *api.Release) []*api.ReleaseStep {
 			if waiting == 0 && !failed {
 				all = append(all, s)
 			}
-		case r.Spec.MaxParallel > 0 && under+len(all) >= int(r.Spec.MaxParallel) && !skipsTurn(r, s.Service):
+		case r.Spec.MaxParallel > 0 && under+len(all) >= int(r.Spec.MaxParallel) && !SkipsTurn(r, s.Service):
 		case !slices.ContainsFunc(s.After, open):
 			all = append(all, s)
 		}

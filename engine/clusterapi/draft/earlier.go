@@ -9,38 +9,58 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 )
 
 // earlier returns the release that a rollback of a stack deploys if none is named: the newest one
-// before the current release that succeeded and declares something else. Releases that only scaled
-// or restarted services, or rotated secrets, don't count. A release that repeats another one counts
-// as that one, so each further rollback goes further back, never forward.
+// before the last change that succeeded and declares something else. A release that repeats another one counts
+// as that one, so each further rollback goes further back, never forward; but only once that has been reached.
 func earlier(v state.View, stack string) (uint64, error) {
 	st := v.Stack(stack)
 	refuse := func(format string, args ...any) (uint64, error) {
 		return 0, refusal(Blocked, fmt.Errorf(format, args...))
 	}
 	newest := v.Release(stack, st.Release)
-	switch outcome := newest.GetOutcome(); {
-	case outcome == api.OutcomeSucceeded:
-	case newest.GetPace() != "" && v.Release(stack, newest.Repeats) != nil:
-		return newest.Repeats, nil // that rollback isn't through
-	case (outcome == api.OutcomePaused || outcome == api.OutcomeFailed) && declares(current(v, st)) != declares(newest):
-		return st.StableRelease, nil // a part of the newest release runs
-	case outcome == api.OutcomeRolledBack:
+	if newest.GetOutcome() == api.OutcomeRolledBack {
 		return refuse("release %d was rolled back: stack %q runs release %d. To go back further, name the release; "+
 			"`orch stack releases %s` lists them", st.Release, stack, st.StableRelease, stack)
 	}
-	runs := current(v, st)
-	declared, until := declares(runs), origin(v, runs)
+	last := lastChange(v, stack)
+	declared, until := declares(last), origin(v, last)
+	hasWorked := func(r *api.Release) bool { return r.Outcome == api.OutcomeSucceeded || r.Number == st.StableRelease }
+	reaches := func(r *api.Release) bool {
+		return r.Number >= last.Number && r.Outcome == api.OutcomeSucceeded && declares(r) == declared
+	}
+	if v.Release(stack, last.GetRepeats()) != nil && !slices.ContainsFunc(v.Releases(stack), reaches) {
+		return last.Repeats, nil
+	}
 	for _, r := range slices.Backward(v.Releases(stack)) {
-		if r.Number < until && (r.Outcome == api.OutcomeSucceeded || r.Number == st.StableRelease) &&
-			declares(r) != declared {
+		if r.Number < until && hasWorked(r) && declares(r) != declared &&
+			(!hasWorked(newest) || declares(r) != declares(newest)) {
 			return origin(v, r), nil
 		}
 	}
 	return refuse("stack %q has no release before %d that succeeded and differs from it: there is nothing "+
 		"to roll back to", stack, until)
+}
+
+// lastChange returns the release that a rollback undoes. Releases that only scaled or restarted services, rotated
+// secrets, or rolled back a single service don't count.
+func lastChange(v state.View, stack string) (last *api.Release) {
+	upkeep := []string{phrase.Scale(nil).Code, phrase.Restart("").Code, phrase.RotateSecret("").Code}
+	before := ""
+	for _, r := range v.Releases(stack) {
+		if r.Outcome == api.OutcomeRolledBack {
+			continue
+		}
+		declared := declares(r)
+		isUpkeep := len(r.Origins) > 0 || declared == before || slices.Contains(upkeep, phrase.CauseOf(r).GetCode())
+		if last == nil || r.Repeats > 0 || !isUpkeep {
+			last = r
+		}
+		before = declared
+	}
+	return last
 }
 
 // origin returns the number of the release that r repeats, following repeats of repeats.

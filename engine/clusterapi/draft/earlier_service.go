@@ -17,16 +17,14 @@ func earlierService(v state.View, id string) (*api.Release, error) {
 	if svc == nil || svc.Removed {
 		return nil, &Missing{"service", id}
 	}
+	if target := unreached(v, svc); declared(target, svc.Name) != nil {
+		return target, nil
+	}
 	runs := current(v, v.Stack(svc.Stack))
 	is := serviceHash(runs, svc.Name)
 	newest := v.Release(svc.Stack, v.Stack(svc.Stack).Release)
-	target := v.Release(svc.Stack, cmp.Or(newest.GetOrigins()[svc.Name], newest.GetRepeats()))
 	has := &api.Release{Spec: &api.StackSpec{Services: []*api.ServiceSpec{svc.Spec}}}
-	switch step := state.Step(newest, svc.Name); {
-	case step != nil && state.PaceOf(newest, svc.Name) != "" && newest.Outcome != api.OutcomeSucceeded &&
-		declared(target, svc.Name) != nil:
-		return target, nil // that rollback isn't through
-	case runs != newest && newest.GetPace() == "" && is != "" && serviceHash(has, svc.Name) != is:
+	if runs != newest && newest.GetPace() == "" && is != "" && serviceHash(has, svc.Name) != is {
 		return runs, nil // a release that didn't succeed has changed the service
 	}
 	until := serviceOrigin(v, runs, svc.Name)
@@ -39,6 +37,21 @@ func earlierService(v state.View, id string) (*api.Release, error) {
 	return nil, refusal(Blocked, fmt.Errorf(
 		"no release before %d that succeeded has a different version of %s: there is nothing to "+
 			"roll back to", until, id))
+}
+
+// unreached returns the target of the service's last rollback if that is in progress or has failed, or nil.
+func unreached(v state.View, svc *api.Service) *api.Release {
+	ro := v.Rollout(svc.RolloutId)
+	isOpen := ro.GetPlain() && !ro.Kept && ro.Outcome != api.OutcomeSucceeded // later releases may have joined it
+	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
+		if state.PaceOf(r, svc.Name) != "" && state.Step(r, svc.Name) != nil && r.Outcome != api.OutcomeSucceeded {
+			return v.Release(svc.Stack, cmp.Or(r.Origins[svc.Name], r.Repeats))
+		}
+		if !isOpen {
+			break
+		}
+	}
+	return nil
 }
 
 // serviceOrigin returns the number of the release that introduced what r declares for a service.

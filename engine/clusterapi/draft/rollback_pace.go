@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 
 	"orch/engine/api"
@@ -52,8 +53,8 @@ func mayRunJobs(p *api.RolloutPolicy) bool {
 		file != "" && file != "@orch//rollout.star" && file != "@orch//traffic.star"
 }
 
-// overtakes reports whether the draft is a rollback, and the release in progress has another pace.
+// overtakes reports whether the draft is a rollback, and the release in progress has another pace or scope.
 func (d *Draft) overtakes(v state.View) bool {
 	r := v.Underway(d.Release.Stack)
-	return d.Release.Pace != "" && r != nil && r.Pace != d.Release.Pace
+	return d.Release.Pace != "" && r != nil && (r.Pace != d.Release.Pace || !maps.Equal(r.Origins, d.Release.Origins))
 }

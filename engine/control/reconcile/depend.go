@@ -46,6 +46,10 @@ func (s *service) dependency(d *api.Dependency, first bool) *api.Phrase {
 	if other.Spec.Mode == api.ModeGlobal {
 		want = s.view.Declared(other.Id)
 	}
+	own := s.view.Rollout(s.svc.RolloutId)
+	first = first && !(own.GetPlain() && own.Outcome == "")
+	// The bad version may be what keeps the other service from being ready.
+	needsOnlyStart := d.Condition == api.ConditionStarted || state.IsRushingBack(own) && other.StableSpec != nil
 	if !first || other.Spec.Autoscale != nil { // a count that rises under load must not hold up its clients
 		want = min(want, 1)
 	}
@@ -57,7 +61,7 @@ func (s *service) dependency(d *api.Dependency, first bool) *api.Phrase {
 		if !state.Wanted(t) {
 			continue
 		}
-		runs := s.serving(t) || d.Condition == api.ConditionStarted && hasStarted(t) && !s.isUnobserved(t)
+		runs := s.serving(t) || needsOnlyStart && hasStarted(t) && !s.isUnobserved(t)
 		n := s.node(t.NodeId)
 		if runs && n.GetStatus() != api.NodeDown && s.isReported(t) {
 			have++
@@ -110,9 +114,9 @@ func completedSlots(v state.View, svc *api.Service) (n int, first string) {
 
 // goesWithout reports whether a rollback lets the service start although a job isn't done.
 func (s *service) goesWithout(job *api.Service) bool {
-	pace := state.PaceOf(s.view.Release(s.svc.Stack, s.svc.Release), s.svc.Name)
-	return pace == api.PaceNow && s.svc.Spec.Mode != api.ModeJob ||
-		(pace != "" || job.Tolerated) && state.HasFailedRun(job)
+	r := s.view.Release(s.svc.Stack, s.svc.Release)
+	return state.SkipsTurn(r, s.svc.Name) && s.svc.Spec.Mode != api.ModeJob ||
+		(state.PaceOf(r, s.svc.Name) != "" || job.Tolerated) && state.HasFailedRun(job)
 }
 
 func jobLacks(job *api.Service, condition string) *api.Phrase {

@@ -294,6 +294,10 @@ func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
 		case api.OutcomeRolledBack, api.OutcomeFailed:
 			return api.StepFailed, phrase.ReasonOf(ro)
 		default:
+			if n := len(ro.Journal); p.rollsBack(s.Service) && ro.Outcome != "" && n > 0 &&
+				ro.Journal[n-1].Kind == api.OpFail { // it has paused itself, and must not hold up the others
+				return api.StepFailed, phrase.ReasonOf(ro)
+			}
 			return api.StepBegun, nil
 		}
 	}

@@ -230,6 +230,8 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 		}
 		from := waitsSince
 		switch st := t.GetStatus(); {
+		case s.r.Plain && phrase.IsAboutDependency(t.GetWait().GetReasonPhrase()):
+			continue // that is no reason to return to the bad version; the rollout's deadline applies
 		case st.GetState() == api.TaskState_TASK_STATE_PREPARING && st.PreparedAt == nil:
 			continue // its image is being pulled, which doesn't count against the timeout
 		case st.GetStartedAt() == nil && st.GetPreparedAt() != nil && st.PreparedAt.AsTime().After(from):

@@ -25,8 +25,8 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 	switch last := done[len(done)-1]; {
 	case last.Kind == api.OpReplace:
 		op := &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: policy.Monitor, Engine: true}
-		if s.r.Hurried {
-			tolerateHalf(op)
+		if s.r.Plain {
+			op.MaxFailed = max(tolerance(done), 0)
 		}
 		return op
 	case last.Kind == api.OpWaitHealthy && !last.Ok && policy.OnFailure != api.OnFailureContinue:
@@ -72,9 +72,8 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 // only if that version worked, and may have converted the service's data [rollback_keeps_a_database].
 func (s *step) hasFallback() bool {
 	if s.r.Phase == api.PhaseRollback {
-		isCutOff := func(t *api.Task) bool { return state.Live(t) && t.Unreachable } // no version is to blame
 		return s.r.HasRun && s.hasData() && s.r.FromVersion != s.r.ToVersion &&
-			!slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isCutOff)
+			!slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isCutOff) // then no version is to blame
 	}
 	return !s.r.Kept
 }
@@ -101,15 +100,25 @@ func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op
 	}
 	op := s.confirm(done)
 	if op != nil && (s.r.Kept || s.hasFallback()) && policy.Monitor.AsDuration() < op.Duration.AsDuration() {
-		tolerateHalf(op)
+		op.MaxFailed = int32(len(op.Slots) / 2) // see tolerance
 		return op
 	}
 	return &api.Op{Kind: api.OpSucceed, ReasonPhrase: phrase.ReasonOf(s.r), Engine: true}
 }
 
-// tolerateHalf lets a wait for all slots succeed unless most of them fail. One crash in the turmoil of an incident must
-// not bring the bad version back.
-func tolerateHalf(op *api.Op) { op.MaxFailed = int32(len(op.Slots) / 2) }
+// tolerance returns how many more slots may fail in an operator's rollback: half of those that it has replaced. One
+// crash during an incident must not bring the bad version back.
+func tolerance(done []*api.Op) int32 {
+	replaced, failed := 0, 0
+	for _, op := range done {
+		if failed += len(op.Failed); op.Kind == api.OpReplace {
+			replaced += len(op.Slots)
+		}
+	}
+	return int32(replaced/2 - failed)
+}
+
+func isCutOff(t *api.Task) bool { return state.Live(t) && t.Unreachable }
 
 // isStranded reports whether a slot had nowhere to run when an operator's rollback began, and still hasn't. t is its
 // task of the target version, or nil. Waiting for it would keep the bad version in all other slots.
@@ -121,12 +130,12 @@ func (s *step) isStranded(slot string, t *api.Task) bool {
 		t = state.Latest(s.view.TasksIn(slot))
 	}
 	if t.GetNodeId() != "" {
-		return t.Unreachable
+		return t.Unreachable || t.Hold && slices.ContainsFunc(s.view.TasksIn(slot), isCutOff)
 	}
 	i := rollbackStart(s.r.Journal)
 	return t.GetWait() != nil && t.Version == s.target() && t.Failures == 0 && i < len(s.r.Journal) &&
 		s.view.Node(s.r.Journal[i].Places[slot]).GetStatus() != api.NodeUp &&
-		!phrase.IsAboutDependency(t.Wait.ReasonPhrase)
+		!phrase.IsAboutDependency(t.Wait.ReasonPhrase) && len(s.r.Journal[i].Places) > 0
 }
 
 // rollbackStart returns the index of the first op of the rollback in progress, or the journal's length if that has yet

@@ -97,7 +97,8 @@ func held(v state.View, r *api.Rollout) bool {
 	}
 	stack, name := spec.SplitServiceID(r.ServiceId)
 	step := state.Step(v.Release(stack, r.Release), name)
-	return step != nil && step.State != api.StepBegun && r.Phase == api.PhaseForward
+	return step != nil && step.State != api.StepBegun && r.Phase == api.PhaseForward &&
+		!(r.Plain && step.State == api.StepRestoring)
 }
 
 type step struct {

@@ -26,7 +26,11 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	stack, name := spec.SplitServiceID(r.ServiceId)
 	if held(v, r) {
 		rel := v.Release(stack, r.Release)
-		return "waiting for its turn in release " + fmt.Sprint(rel.GetNumber()) + Before(rel, name), r.CreatedAt, nil
+		what = "waiting for its turn in release " + fmt.Sprint(rel.GetNumber()) + Before(rel, name)
+		if r.Plain && !r.Hurried {
+			what += "; `orch rollback " + stack + " --now` is faster"
+		}
+		return what, r.CreatedAt, nil
 	}
 	if len(r.Journal) == 0 {
 		return "starting the rollout", r.CreatedAt, nil

@@ -42,12 +42,19 @@
 //	an operator's rollback skips the strategy, overtakes everything, and has the target that one expects:
 //	    rollback_skips_the_strategy rollback_now rollback_overtakes rollback_of_a_paused_release
 //	    rollback_of_one_service rollback_without_a_node TestRollbacksSurviveAnyLeader TestRollbackAtAnyMoment
+//	    rollback_of_a_service_then_the_stack rollback_repeated_after_scaling rollback_of_two_services
+//	other trouble neither holds up a rollback nor brings the bad version back:
+//	    rollback_outlasts_a_release rollback_despite_one_crash rollback_now_with_an_unready_dependency
+//	    rollback_with_nothing_to_return_to rollback_of_a_lost_singleton rollback_without_any_room
 //	no job keeps the services from going back:
-//	    rollback_with_a_failing_job rollback_skips_a_job rollback_with_jobs_around
+//	    rollback_with_a_failing_job rollback_skips_a_job rollback_with_jobs_around rollback_beside_a_running_job
+//	    rollback_forward_runs_the_job
 //	a service whose old version doesn't start returns to the one that ran:
 //	    rollback_keeps_a_database rollback_keeps_an_aborted_database rollback_to_a_broken_version
+//	    rollback_makes_what_it_keeps_stable rollback_makes_its_fallback_stable rollback_of_a_database_is_overtaken
 //	a hotfix skips the waits; a service that stops first gets only a proven image:
-//	    promote_full release_stop_first_comes_last
+//	    promote_full release_stop_first_comes_last release_stop_first_gives_up_a_port
+//	    release_stop_first_with_a_migration
 //	a host name moves to another stack, once, and returns when that no longer serves it:
 //	    route_taken_over route_taken_over_waits
 //	a service is renamed: no connection is lost, and it keeps its volume:
