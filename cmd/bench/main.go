@@ -6,6 +6,7 @@
 //	      [-only growth,eval,compose,start,rollouts,idle,heal,update]
 //	bench -cluster [-orch bin/orch] [-rounds 3] [-only bare,swarm,orch,starts,volumes,move,memory,faults,images]
 //	               [-only backups,backup-speed,backup-faults]
+//	               [-only rollback] [-replicas 12]
 //	               [-only scaling,asleep,wake,cycles,step] [-cycles 100]
 //	               [-megabytes 2000]
 //	bench -network [-orch bin/orch] [-rounds 3] [-only proxy,compress,idle,start,convergence]
@@ -82,6 +83,7 @@ func main() {
 	three := flag.Bool("cluster", false, "measure a cluster of three hosts, next to Docker Swarm on the same hosts")
 	megabytes := flag.Int("megabytes", 2000, "with -cluster -only images: the size of the large image")
 	cycles := flag.Int("cycles", 100, "with -cluster -only scaling: sleeps and wakes, with 100 requests each")
+	replicas := flag.Int("replicas", 12, "with -cluster -only rollback: the size of the service")
 	data := flag.Bool("network", false, "measure the data plane, next to HAProxy")
 	many := flag.Bool("scale", false, "measure one engine with many nodes and tasks")
 	nodes := flag.Int("nodes", 1000, "with -scale: simulated nodes")
@@ -101,7 +103,8 @@ func main() {
 		err = network.Run(ctx, network.Config{Orch: *orch, Rounds: *rounds, Only: *only, Out: os.Stdout})
 	} else if *three {
 		err = cluster.Run(ctx, cluster.Config{
-			Orch: *orch, Rounds: *rounds, Only: *only, Megabytes: *megabytes, Cycles: *cycles, Out: os.Stdout,
+			Orch: *orch, Rounds: *rounds, Only: *only, Megabytes: *megabytes, Cycles: *cycles, Replicas: *replicas,
+			Out: os.Stdout,
 		})
 	} else {
 		err = run(ctx, *orch, *baseline, cmp.Or(*rounds, 5), *only)

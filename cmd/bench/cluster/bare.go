@@ -14,16 +14,19 @@ import (
 	"orch/internal/wake"
 )
 
+// bareNetwork is the network of the containers that Docker starts alone.
+const bareNetwork = "orch-bench"
+
 // bare measures twelve parallel `docker run -d`, four per host: on Docker's default
 // bridge, and on a network of their own.
 func bare(ctx context.Context, w *world, rounds int, t *table) error {
 	for _, h := range w.Hosts {
-		if _, err := docker(ctx, h, "network", "create", "orch-bench"); err != nil {
+		if _, err := docker(ctx, h, "network", "create", bareNetwork); err != nil {
 			return err
 		}
 	}
 	for range rounds {
-		for network, name := range map[string]string{"bridge": "bare", "orch-bench": "bare, own network"} {
+		for network, name := range map[string]string{"bridge": "bare", bareNetwork: "bare, own network"} {
 			took, err := runBare(ctx, w, network)
 			if err != nil {
 				return err
@@ -43,7 +46,7 @@ func bare(ctx context.Context, w *world, rounds int, t *table) error {
 		}
 	}
 	for _, h := range w.Hosts {
-		if _, err := docker(ctx, h, "network", "rm", "orch-bench"); err != nil {
+		if _, err := docker(ctx, h, "network", "rm", bareNetwork); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,7 @@
 // Package cluster measures plain `docker run`, Docker Swarm and orch in one run, on
 // three hosts in namespaces of this machine. For all of them, Docker's list of
 // containers decides what runs. It also measures how a database moves between the hosts,
-// how images get there, and how services scale and sleep.
+// how images get there, and how services scale, sleep and roll back.
 package cluster
 
 import (
@@ -30,14 +30,16 @@ type Config struct {
 	Orch   string // the binary
 	Rounds int    // of fast measurements; slow ones have one. Default 3
 	// Only is a comma-separated list of "bare", "swarm", "orch", "images", "volumes", which stands for "move",
-	// "memory" and "faults", and "scaling", which stands for "asleep", "wake", "cycles" and "step". Empty: all. With
-	// "starts" in it, Swarm and orch only create, update and replace containers.
+	// "memory" and "faults", "scaling", which stands for "asleep", "wake", "cycles" and "step", and "rollback".
+	// Empty: all. With "starts" in it, Swarm and orch only create, update and replace containers.
 	Only string
 	// Megabytes is the size of the large image of the part "images"; its app's base has an eighth of it. Default 2000.
 	Megabytes int
 	// Cycles is how often services sleep and wake in the part "cycles", with 100 requests each time. Default 100.
 	Cycles int
-	Out    io.Writer
+	// Replicas is the size of the service in the part "rollback". Default 12.
+	Replicas int
+	Out      io.Writer
 }
 
 // Run measures and prints a table. The systems run one after the other, each on new
@@ -78,8 +80,9 @@ func Run(ctx context.Context, c Config) error {
 	pushes, pushErr := images(ctx, c, rounds)
 	kept, backupErr := backups(ctx, c, rounds)
 	scaled, scaleErr := scaling(ctx, c, rounds)
-	err = errors.Join(err, pushErr, backupErr, scaleErr)
-	if len(t.took)+len(f)+len(pushes)+len(kept)+len(scaled) == 0 {
+	undone, rollbackErr := rollbacks(ctx, c, rounds)
+	err = errors.Join(err, pushErr, backupErr, scaleErr, rollbackErr)
+	if len(t.took)+len(f)+len(pushes)+len(kept)+len(scaled)+len(undone) == 0 {
 		return errors.Join(err, ctx.Err(), errors.New("nothing could be measured"))
 	}
 	if len(t.took) > 0 {
@@ -100,6 +103,10 @@ func Run(ctx context.Context, c Config) error {
 	if len(scaled) > 0 {
 		fmt.Fprintln(c.Out)
 		err = errors.Join(err, scaled.print(c.Out, "AUTOSCALING AND SLEEP"))
+	}
+	if len(undone) > 0 {
+		fmt.Fprintln(c.Out)
+		err = errors.Join(err, undone.print(c.Out, "ROLLBACK --NOW UNDER LOAD"))
 	}
 	return errors.Join(err, ctx.Err())
 }

@@ -101,10 +101,10 @@ func (s *scaler) clear(ctx context.Context) error {
 }
 
 // addLost adds a line about lost requests, and prints why the first ones were lost.
-func (s *scaler) addLost(what string, t *autoscaled.Tally) {
+func (f *figures) addLost(what string, t *autoscaled.Tally) {
 	sent, lost, slowest := t.Result()
 	for _, err := range lost[:min(len(lost), 20)] {
 		fmt.Fprintf(os.Stderr, "bench:   lost: %v\n", err)
 	}
-	s.add(what, fmt.Sprint(len(lost)), fmt.Sprintf("%d sent; the slowest took %s", sent, short(slowest)), "0")
+	f.add(what, fmt.Sprint(len(lost)), fmt.Sprintf("%d sent; the slowest took %s", sent, short(slowest)), "0")
 }

@@ -69,12 +69,21 @@ func (t *Tally) add(started time.Time, err error) {
 // Load sends n requests to the testserver behind a hostname, at equal intervals and without waiting for responses. Each
 // is a GET or a POST to a random host. It stops sending when ctx ends, and returns when all responses have arrived.
 func (c *Cluster) Load(ctx context.Context, hostname string, n int, interval time.Duration, t *Tally) {
+	c.Repeat(ctx, n, interval, t, func(ctx context.Context, to *testhosts.Host) error {
+		return exchange(ctx, to, hostname)
+	})
+}
+
+// Repeat is like Load, with a function that sends each request and checks its response.
+func (c *Cluster) Repeat(
+	ctx context.Context, n int, interval time.Duration, t *Tally, send func(context.Context, *testhosts.Host) error,
+) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	for next := time.Now(); n > 0 && ctx.Err() == nil; n-- {
 		requests.Go(func() {
 			started := time.Now()
-			t.add(started, exchange(context.WithoutCancel(ctx), c.hosts[rand.IntN(len(c.hosts))], hostname))
+			t.add(started, send(context.WithoutCancel(ctx), c.hosts[rand.IntN(len(c.hosts))]))
 		})
 		next = next.Add(interval)
 		wake.Sleep(ctx, time.Until(next))

@@ -1,0 +1,182 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"orch/cmd/internal/testhosts"
+	"orch/cmd/internal/testhosts/autoscaled"
+	"orch/internal/wake"
+)
+
+// rollbackPlaybook has a canary in its good version. The bad one is deployed all at once, which only saves time.
+const rollbackPlaybook = `load("@orch//rollout.star", "canary")
+tag, replicas = param("tag"), param("replicas", default = 1)
+stack("bench", services = [service(
+    "web", image = param("image"), replicas = replicas, env = {"TAG": tag}, ports = [8888],
+    health = health.http("/health", port = 8888), routes = [route("web.example.com", tls = "off")],
+    update = rollout(parallelism = replicas, monitor = "1s") if tag == "bad" else
+        rollout(strategy = canary, params = {"bake": "6h"}, monitor = "1s"),
+)])
+`
+
+const (
+	rollbackRate = 200 // requests per second
+	// cleanupFor is how long Docker gets to clean up after many containers, before the next starts are measured.
+	cleanupFor = 3 * time.Second
+)
+
+// rollbacks measures `orch rollback --now`.
+func rollbacks(ctx context.Context, c Config, rounds int) (f figures, err error) {
+	if !c.has("rollback") || ctx.Err() != nil {
+		return nil, nil
+	}
+	if err := testhosts.Missing(); err != nil {
+		fmt.Fprintf(os.Stderr, "bench: skipping rollback: %v\n", err)
+		return nil, nil
+	}
+	fmt.Fprintln(os.Stderr, "bench: rollback …")
+	err = onHosts(ctx, func(ctx context.Context, w *world) error {
+		o, err := newOrch(w, c.Orch)
+		if err != nil {
+			return err
+		}
+		defer o.saveLogs(ctx)
+		return (&rollbackMeter{orch: o, replicas: cmp.Or(c.Replicas, twelve)}).measure(ctx, rounds, &f)
+	})
+	return f, err
+}
+
+// rollbackMeter compares rollbacks of a service with Docker's starts of as many containers.
+type rollbackMeter struct {
+	*orch
+	replicas int
+	tally    autoscaled.Tally
+	lastBad  atomic.Pointer[time.Time] // when the bad version's last response arrived
+}
+
+func (m *rollbackMeter) measure(ctx context.Context, rounds int, f *figures) error {
+	if err := errors.Join(m.form(ctx), os.WriteFile(m.playbook, []byte(rollbackPlaybook), 0o644)); err != nil {
+		return err
+	}
+	for _, h := range m.Hosts {
+		if _, err := docker(ctx, h, "network", "create", bareNetwork); err != nil {
+			return err
+		}
+	}
+	if err := m.release(ctx, image1, "good"); err != nil {
+		return err
+	}
+	var ours, theirs []time.Duration
+	for range rounds {
+		if err := m.release(ctx, image2, "bad"); err != nil {
+			return err
+		}
+		took, bare, err := m.round(ctx)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(os.Stderr, "bench:   orch %s, Docker alone %s\n", short(took), short(bare))
+		ours, theirs = append(ours, took), append(theirs, bare)
+	}
+	took, bare := median(ours), median(theirs)
+	f.add(fmt.Sprintf("%d replicas: command to the bad version's last response", m.replicas), short(took),
+		fmt.Sprintf("%s times Docker's %s", ratio(took, bare), short(bare)), "at most 1.2 times")
+	f.addLost("requests lost", &m.tally)
+	return nil
+}
+
+func (m *rollbackMeter) release(ctx context.Context, image, tag string) error {
+	_, err := m.run(ctx, m.Hosts[0], "", "run", m.playbook, "--yes",
+		"--set", "image="+image, "--set", "tag="+tag, "--set", fmt.Sprint("replicas=", m.replicas))
+	if err != nil {
+		return err
+	}
+	return m.settle(ctx, image)
+}
+
+// settle waits until only the service's containers run, with an image, and Docker is quiet.
+func (m *rollbackMeter) settle(ctx context.Context, image string) error {
+	defer wake.Sleep(ctx, cleanupFor)
+	return m.until(ctx, m.Hosts, "only "+image+" runs", func(all []container) bool {
+		return len(all) == m.replicas && !slices.ContainsFunc(all, func(c container) bool { return c.Image != image })
+	})
+}
+
+// round times Docker alone and then the rollback. Both start while the bad version serves the same load.
+func (m *rollbackMeter) round(ctx context.Context) (took, bare time.Duration, err error) {
+	var load sync.WaitGroup
+	defer load.Wait()
+	loading, stop := context.WithCancel(ctx)
+	defer stop()
+	load.Go(func() {
+		autoscaled.Attach(m.Set).Repeat(loading, math.MaxInt, time.Second/rollbackRate, &m.tally, m.requestTag)
+	})
+	if bare, err = m.timeDocker(ctx); err != nil {
+		return 0, 0, err
+	}
+	started := time.Now()
+	if _, err := m.run(ctx, m.Hosts[0], "", "rollback", "bench", "--now", "--yes"); err != nil {
+		return 0, 0, err
+	}
+	if err := m.settle(ctx, image1); err != nil {
+		return 0, 0, err
+	}
+	stop()
+	load.Wait()
+	last := m.lastBad.Load()
+	if last == nil || last.Before(started) {
+		return 0, 0, errors.New("the bad version wasn't serving when the rollback started")
+	}
+	return last.Sub(started), bare, nil
+}
+
+// requestTag asks which version serves. It sends a POST, since a proxy may repeat a GET and so hide its loss.
+func (m *rollbackMeter) requestTag(ctx context.Context, to *testhosts.Host) error {
+	status, text, err := autoscaled.Send(ctx, to, hostname("web"), "/env?name=TAG", http.NoBody)
+	switch now := time.Now(); {
+	case err != nil:
+		return err
+	case text == "bad\n":
+		m.lastBad.Store(&now)
+	case text != "good\n":
+		return fmt.Errorf("%s responded with %d: %q", to.Name, status, text)
+	}
+	return nil
+}
+
+// timeDocker returns how long Docker's API takes to create and start the good image's containers, all at once. It then
+// removes them.
+func (m *rollbackMeter) timeDocker(ctx context.Context) (time.Duration, error) {
+	var starts, removals errgroup.Group
+	started := time.Now()
+	for i := range m.replicas {
+		starts.Go(func() error { return startBare(ctx, m.world, m.Hosts[i%len(m.Hosts)], bareNetwork, image1) })
+	}
+	if err := starts.Wait(); err != nil {
+		return 0, err
+	}
+	took := time.Since(started)
+	all, err := m.running(ctx, m.Hosts)
+	for _, c := range all {
+		if c.Image == image1 {
+			path := "/containers/" + c.ID + "?force=true"
+			removals.Go(func() error { return m.ask(ctx, c.on, http.MethodDelete, path, nil, nil) })
+		}
+	}
+	if err := errors.Join(err, removals.Wait()); err != nil {
+		return 0, err
+	}
+	return took, m.settle(ctx, image2)
+}
