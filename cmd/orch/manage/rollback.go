@@ -82,7 +82,10 @@ the stack has converged.`,
 				if data && len(r.Msg.Snapshots) == 0 { // another engine has become the leader
 					return fmt.Errorf("only the code goes back, in release %d: %w", r.Msg.Release, errIgnoresData)
 				}
-				return follow(cmd, client, r.Msg, timeout)
+				if err = follow(cmd, client, r.Msg, timeout); err != nil && !data {
+					mentionSnapshots(cmd.ErrOrStderr(), preview.Msg) // the old version may have refused the data
+				}
+				return err
 			})(cmd, args)
 		},
 	}

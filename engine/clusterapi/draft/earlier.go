@@ -32,11 +32,17 @@ func earlier(v state.View, stack string) (uint64, error) {
 		return r.Number >= last.Number && r.Outcome == api.OutcomeSucceeded && declares(r) == declared
 	}
 	if v.Release(stack, last.GetRepeats()) != nil && !slices.ContainsFunc(v.Releases(stack), reaches) {
+		if st.StableRelease > 0 && !hasWorked(v.Release(stack, last.Repeats)) {
+			return st.StableRelease, nil
+		}
 		return last.Repeats, nil
 	}
 	for _, r := range slices.Backward(v.Releases(stack)) {
-		if r.Number < until && hasWorked(r) && declares(r) != declared &&
-			(!hasWorked(newest) || declares(r) != declares(newest)) {
+		switch {
+		case r.Number >= until || !hasWorked(r) || declares(r) == declared:
+		case hasWorked(newest) && declares(r) == declares(newest): // its services have gone back one by one
+			until = origin(v, r)
+		default:
 			return origin(v, r), nil
 		}
 	}

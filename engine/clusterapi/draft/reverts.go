@@ -56,6 +56,9 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 			note(fmt.Sprintf("%s=%d", s.service.Name, s.replicas), s.by)
 		}
 	}
+	if last.Outcome == api.OutcomeRolledBack { // its parameters aren't in effect
+		last = current(v, v.Stack(next.Stack))
+	}
 	given, before := params(next), params(last)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if _, is := given[name]; !is {

@@ -20,9 +20,12 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	if v.Stack(stack) == nil {
 		return nil, &Missing{"stack", stack}
 	}
+	rotation := rotationNote(v, stack)
 	if number == 0 {
 		var err error
-		if number, err = earlier(v, stack); err != nil {
+		if number, err = earlier(v, stack); err != nil && rotation != "" {
+			return nil, refusal(Blocked, fmt.Errorf("%w. %s", err, rotation))
+		} else if err != nil {
 			return nil, err
 		}
 	}
@@ -34,6 +37,12 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	d := &Draft{Release: contentOf(r)}
 	d.keepConfined(v, v.Stack(stack))
 	d.Release.CausePhrase, d.Release.Repeats = phrase.Rollback(number), number
+	if rotation != "" {
+		d.Warnings = append(d.Warnings, rotation)
+	}
+	if r.Outcome != api.OutcomeSucceeded {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("Release %d has never succeeded.", number))
+	}
 	for _, svc := range d.Release.Spec.Services {
 		d.keepRunning(v, number, svc)
 	}
@@ -61,6 +70,13 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 	st := v.Stack(stack)
 	d := revision(v, st)
 	d.KeepStopped = st.Stopped
+	if note := rotationNote(v, stack); note != "" {
+		d.Warnings = append(d.Warnings, note)
+	}
+	if v.Release(stack, st.Release).GetOutcome() == api.OutcomeRolledBack && from.Number < st.StableRelease {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("Release %d was already rolled back. This goes back further, "+
+			"from release %d to %d.", st.Release, st.StableRelease, from.Number))
+	}
 	for i, svc := range d.Release.Spec.Services {
 		if svc.Name != name {
 			continue
@@ -86,6 +102,21 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 	d.Release.ConfinedTo = cmp.Or(d.Release.ConfinedTo, from.ConfinedTo)
 	d.Release.Origins = map[string]uint64{name: from.Number}
 	return b.complete(ctx, d)
+}
+
+// rotationNote says how to undo the rotation of a secret that a stack is rolling out, or returns "" if there is none.
+func rotationNote(v state.View, stack string) string {
+	r := v.Underway(stack)
+	if r.GetPhase() != api.PhaseForward || phrase.CauseOf(r).GetCode() != phrase.RotateSecret("").Code {
+		return ""
+	}
+	for _, step := range r.Steps {
+		if step.Action == api.ActionRollout && step.State == api.StepBegun {
+			return fmt.Sprintf("Release %d is rotating a secret, and a rollback keeps the new value. To return to the "+
+				"old one, run `orch rollout abort %s` instead.", r.Number, spec.ServiceID(stack, step.Service))
+		}
+	}
+	return ""
 }
 
 // keepRunning changes s, which a rollback takes from a release, so that it doesn't stop its service only because an

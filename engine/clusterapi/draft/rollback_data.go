@@ -22,8 +22,9 @@ func (b *Builder) RollbackWithData(
 	v := b.View()
 	if st := v.Stack(stack); st != nil && number == 0 {
 		runs := current(v, st)
+		hasStayed := runs.Number != st.Release && v.Release(stack, st.Release).GetPace() == "" // an update has failed
 		// An error doesn't make it go further back than the operator expects.
-		if snaps, err := snapshotsFor(v, runs); len(snaps) > 0 || err != nil || runs.Number != st.Release {
+		if snaps, err := snapshotsFor(v, runs); len(snaps) > 0 || err != nil || hasStayed {
 			number = runs.Number
 		}
 	}

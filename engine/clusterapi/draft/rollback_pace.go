@@ -39,6 +39,8 @@ func (d *Draft) warnOfPace(v state.View) {
 		case svc == nil || pace == "" || svc.Version == spec.Version(s.Task):
 		case state.ActiveRun(svc) != nil:
 			d.Warnings = append(d.Warnings, fmt.Sprintf("Job %s is running, and the rollback stops it.", svc.Id))
+		case s.Mode == api.ModeJob && !s.Job.GetOnDemand() && v.SkipsJob(d.Release, s.Name):
+			d.Warnings = append(d.Warnings, fmt.Sprintf("Job %s stays out of rollbacks, so it doesn't run.", svc.Id))
 		case pace != api.PaceStrategy && d.switched == nil && mayRunJobs(s.Update):
 			d.Warnings = append(d.Warnings, fmt.Sprintf("Service %s goes back without the strategy and the jobs of "+
 				"its updates. To run them, use --strategy.", svc.Id))

@@ -207,3 +207,28 @@ func TestPlanNamesTheJobsThatRunAgain(t *testing.T) {
 		require.Len(t, plan.Warnings, want, image)
 	}
 }
+
+// The parameters of a release that was rolled back aren't in effect, so no later one reverts them.
+func TestRolledBackParametersAreNotReverted(t *testing.T) {
+	h := newHistory(t)
+	h.commit(h.playbook(phrase.Run, 1, "v1", "v1"))
+	bad, err := h.playbook(phrase.Run, 1, "v1", "bad")
+	require.NoError(t, err)
+	bad.Release.ParamsJson = `{"v":"2"}`
+	h.commit(bad, nil)
+	next, err := h.playbook(phrase.Run, 1, "v1", "v3")
+	require.NoError(t, err)
+	require.NotEmpty(t, next.Changes)
+	require.Empty(t, next.Reverts(h.State.View(), h.Now))
+}
+
+func TestRollbackDuringARotation(t *testing.T) {
+	h := newHistory(t)
+	h.commit(h.playbook(phrase.Run, 1, "v1", "v1"))
+	h.commit(h.playbook(phrase.Run, 1, "v1", "v2"))
+	h.begin(h.playbook(phrase.RotateSecret("pw"), 1, "v1", "v3"))
+	d, err := h.b.Rollback(t.Context(), h.State.View().Stacks()[0].Name, 0)
+	require.NoError(t, err)
+	require.Len(t, d.Warnings, 1)
+	require.Regexp(t, `orch rollout abort \w+/web`, d.Warnings[0])
+}

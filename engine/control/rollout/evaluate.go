@@ -208,7 +208,13 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 			continue
 		}
 		t := s.task(id, s.target())
-		if t == nil && s.through(id) || s.isStranded(id, t) {
+		if t == nil && s.through(id) {
+			continue
+		}
+		if s.isStranded(id, t) {
+			if s.isDataOutOfReach() {
+				waiting[id] = "isn't ready" + because(state.Latest(s.view.TasksIn(id)))
+			}
 			continue
 		}
 		if ready(t) {
@@ -232,6 +238,8 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 		switch st := t.GetStatus(); {
 		case s.r.Plain && phrase.IsAboutDependency(t.GetWait().GetReasonPhrase()):
 			continue // that is no reason to return to the bad version; the rollout's deadline applies
+		case s.r.Plain && st.GetState() == api.TaskState_TASK_STATE_ASSIGNED && st.StateSince.AsTime().After(from):
+			from = st.StateSince.AsTime() // it may have waited for a dependency until then
 		case st.GetState() == api.TaskState_TASK_STATE_PREPARING && st.PreparedAt == nil:
 			continue // its image is being pulled, which doesn't count against the timeout
 		case st.GetStartedAt() == nil && st.GetPreparedAt() != nil && st.PreparedAt.AsTime().After(from):

@@ -16,14 +16,21 @@ import (
 // confirms is the text of that wait.
 const confirms = "confirm"
 
-// confirmFor is the longest duration of that wait.
-const confirmFor = 10 * time.Second
+// The longest durations of that wait. A database may read its data for a while before it refuses it.
+const (
+	confirmFor     = 10 * time.Second
+	confirmDataFor = time.Minute
+)
 
 // IsConfirmation reports whether op is that wait. No replaced task keeps serving during it.
 func IsConfirmation(op *api.Op) bool { return op.Kind == api.OpWaitHealthy && op.Text == confirms }
 
 func (s *step) confirmTime() *durationpb.Duration {
-	return durationpb.New(min(s.targetSpec().GetUpdate().GetMonitor().AsDuration(), confirmFor))
+	longest := confirmFor
+	if s.hasData() && !s.r.Kept {
+		longest = confirmDataFor
+	}
+	return durationpb.New(min(s.targetSpec().GetUpdate().GetMonitor().AsDuration(), longest))
 }
 
 // confirm returns the confirmation, or nil if the journal has it or there is nothing to wait for.
@@ -47,16 +54,20 @@ func (s *step) skips(op *api.Op) bool {
 // skipsDuration reports whether a wait for health ends as soon as its tasks are ready.
 func (s *step) skipsDuration(op *api.Op) bool { return s.r.Hurried && !IsConfirmation(op) }
 
-// waitsSince returns when the timeout of a wait starts for tasks that haven't started. In a rollback of all slots at
-// once, those without room take turns, so each one that becomes ready gives the others more time.
+// waitsSince returns when the timeout of a wait starts for tasks that haven't started. In an operator's rollback, it
+// starts again when a slot's node is back, and whenever a task becomes ready, since those without room take turns.
 func (s *step) waitsSince(op *api.Op) time.Time {
-	since := op.BegunAt.AsTime()
-	if state.IsRushingBack(s.r) {
-		for _, id := range op.Slots {
-			if t := s.task(id, s.target()); ready(t) && state.ReadySince(t, s.now).After(since) {
-				since = state.ReadySince(t, s.now)
+	times := []time.Time{op.BegunAt.AsTime()}
+	if !s.r.Plain {
+		return times[0]
+	}
+	for _, id := range op.Slots {
+		for _, t := range s.view.TasksIn(id) {
+			times = append(times, s.view.Node(t.NodeId).GetStatusSince().AsTime())
+			if t.Version == s.target() && ready(t) {
+				times = append(times, state.ReadySince(t, s.now))
 			}
 		}
 	}
-	return since
+	return slices.MaxFunc(times, time.Time.Compare)
 }

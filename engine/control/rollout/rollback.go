@@ -138,6 +138,15 @@ func (s *step) isStranded(slot string, t *api.Task) bool {
 		!phrase.IsAboutDependency(t.Wait.ReasonPhrase) && len(s.r.Journal[i].Places) > 0
 }
 
+// isDataOutOfReach reports whether a service has data, and all of its slots are stranded. Its rollback then waits,
+// because only a start shows whether the old version takes that data.
+func (s *step) isDataOutOfReach() bool {
+	s.load()
+	return s.hasData() && !slices.ContainsFunc(s.slots, func(slot *api.Slot) bool {
+		return !s.isStranded(slot.Id, s.task(slot.Id, s.target()))
+	})
+}
+
 // rollbackStart returns the index of the first op of the rollback in progress, or the journal's length if that has yet
 // to begin. Each change of direction leaves a failure, a success or an interrupted op in the journal.
 func rollbackStart(journal []*api.Op) int {

@@ -44,7 +44,7 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 		what = "stopping the tasks that write, and restoring the snapshot of their data"
 	case op.EndedAt != nil:
 		what, since, until = "starting the next step", op.EndedAt, nil
-		if state.IsGoingBack(r) {
+		if r.Plain != (r.Phase == api.PhaseRollback) && !r.Kept { // otherwise it returns to the new version
 			what = "restoring the previous version"
 		}
 	case op.Kind == api.OpBegin:

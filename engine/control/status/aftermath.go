@@ -53,7 +53,13 @@ func AftermathOf(s *api.StackStatus) *Aftermath {
 	}
 	var but []string
 	if len(s.Ahead) > 0 {
-		but = append(but, namesAre(s.Ahead)+" on a newer version")
+		where := " on a newer version"
+		if slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool {
+			return svc.Rollout.GetPlain() && !svc.Rollout.Kept && slices.Contains(s.Ahead, svc.Name)
+		}) {
+			where = " rolled back to an earlier version"
+		}
+		but = append(but, namesAre(s.Ahead)+where)
 	}
 	if !a.Healthy {
 		but = append(but, namesAre(unhealthy)+" not healthy")

@@ -54,6 +54,9 @@ func TestAftermathClaimsOnlyWhatHolds(t *testing.T) {
 		"release 2 is the last that succeeded, but web is on a newer version": func(s *api.StackStatus) {
 			s.Ahead = []string{"web"}
 		},
+		"release 2 is the last that succeeded, but web is rolled back to an earlier version": func(s *api.StackStatus) {
+			s.Ahead, s.Services[0].Rollout = []string{"web"}, &api.Rollout{Plain: true}
+		},
 	} {
 		s := &api.StackStatus{
 			Release: 3, StableRelease: 2, Outcome: api.OutcomeRolledBack, FailedLog: "s/web.1#2",

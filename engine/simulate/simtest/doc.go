@@ -46,12 +46,14 @@
 //	other trouble neither holds up a rollback nor brings the bad version back:
 //	    rollback_outlasts_a_release rollback_despite_one_crash rollback_now_with_an_unready_dependency
 //	    rollback_with_nothing_to_return_to rollback_of_a_lost_singleton rollback_without_any_room
+//	    rollback_waits_for_a_dependency
 //	no job keeps the services from going back:
 //	    rollback_with_a_failing_job rollback_skips_a_job rollback_with_jobs_around rollback_beside_a_running_job
 //	    rollback_forward_runs_the_job
 //	a service whose old version doesn't start returns to the one that ran:
 //	    rollback_keeps_a_database rollback_keeps_an_aborted_database rollback_to_a_broken_version
 //	    rollback_makes_what_it_keeps_stable rollback_makes_its_fallback_stable rollback_of_a_database_is_overtaken
+//	    rollback_of_a_lost_database rollback_fails_and_takes_the_data rollback_to_what_never_worked
 //	a hotfix skips the waits; a service that stops first gets only a proven image:
 //	    promote_full release_stop_first_comes_last release_stop_first_gives_up_a_port
 //	    release_stop_first_with_a_migration
