@@ -26,10 +26,11 @@ func (w *World) fate(t *api.Task) Fate {
 	return w.Fate(t)
 }
 
+// Users' tests compare these messages, so they keep their wording when the agent's changes.
 const (
 	crashed   = "exited with code 1"
-	firstGood = "waiting for its first good health check"
-	sick      = "its health check fails"
+	firstGood = "waits for its first good health check"
+	sick      = "not ready: its health check fails"
 )
 
 // befalls returns the status that a task's fate gives it now (nil: it stays as it is), which

@@ -52,7 +52,7 @@ func TestFates(t *testing.T) {
 		"well": {simulate.Fate{}, "succeeded", 20 * time.Second, ""},
 		"slow": {simulate.Fate{Start: 30 * time.Second}, "succeeded", 80 * time.Second, ""},
 		"never ready": {
-			simulate.Fate{Never: true}, "rolled_back", 310 * time.Second, "waiting for its first good health check",
+			simulate.Fate{Never: true}, "rolled_back", 310 * time.Second, "waits for its first good health check",
 		},
 		"crash": {
 			simulate.Fate{Crash: d(0), Early: true}, "rolled_back", 10 * time.Second, "exited with code 1",

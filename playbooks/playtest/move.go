@@ -138,7 +138,7 @@ func movesValue(moves []*simulate.PlayedMove) starlark.Value {
 	for _, m := range moves {
 		l.Append(starlarkstruct.FromStringDict(starlark.String("move"), starlark.StringDict{
 			"volumes": stringList(m.Volumes), "source": starlark.String(m.From), "target": starlark.String(m.To),
-			"outcome": starlark.String(m.Outcome), "reason": starlark.String(m.Reason),
+			"outcome": starlark.String(m.Outcome), "reason": releasedText(m.Reason),
 			"steps": stringList(m.Steps), "stopped": seconds(m.Stopped),
 		}))
 	}

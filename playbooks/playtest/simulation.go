@@ -18,7 +18,7 @@ func simulationValue(p *simulate.Played) starlark.Value {
 	d := starlark.StringDict{
 		"release":       starlark.String(p.Outcome),
 		"duration":      seconds(p.Took),
-		"events":        stringList(p.Events),
+		"events":        eventsValue(p.Events),
 		"notifications": notificationsValue(p.Notifications),
 		"moves":         movesValue(p.Moves),
 		"volumes":       volumesValue(p.Volumes),
@@ -58,13 +58,13 @@ func simulationValue(p *simulate.Played) starlark.Value {
 	reason := &method{name: "reason", params: []param{{name: "service", text: "None", position: true}}}
 	reason.do = func(_ *tester, c *call) (starlark.Value, error) {
 		if c.value("service") == starlark.None {
-			return starlark.String(p.Reason), nil
+			return releasedText(p.Reason), nil
 		}
 		s, err := c.served(p)
 		if err != nil {
 			return nil, err
 		}
-		return starlark.String(s.Reason), nil
+		return releasedText(s.Reason), nil
 	}
 	d["reason"] = reason.builtin(nil)
 	v := starlarkstruct.FromStringDict(starlark.String("simulation"), d)
@@ -110,9 +110,9 @@ func opsValue(ops []simulate.PlayedOp) starlark.Value {
 			ended = seconds(op.Ended)
 		}
 		l.Append(starlarkstruct.FromStringDict(starlark.String("op"), starlark.StringDict{
-			"kind": starlark.String(op.Kind), "text": starlark.String(rollout.Text(op.Op)),
+			"kind": starlark.String(op.Kind), "text": releasedText(rollout.Text(op.Op)),
 			"slots": stringList(op.Slots), "nodes": stringList(op.On), "failed": stringList(op.Failed),
-			"ok": starlark.Bool(op.Ok), "reason": starlark.String(op.Reason),
+			"ok": starlark.Bool(op.Ok), "reason": releasedText(op.Reason),
 			"engine": starlark.Bool(op.Engine), "at": seconds(op.At), "ended": ended,
 		}))
 	}
@@ -134,7 +134,7 @@ func notificationsValue(all []simulate.Notification) starlark.Value {
 	l := starlark.NewList(nil)
 	for _, n := range all {
 		l.Append(starlarkstruct.FromStringDict(starlark.String("notification"), starlark.StringDict{
-			"to": starlark.String(n.To), "type": starlark.String(n.Type), "text": starlark.String(n.Text),
+			"to": starlark.String(n.To), "type": starlark.String(n.Type), "text": releasedText(n.Text),
 			"at": seconds(n.At),
 		}))
 	}

@@ -172,3 +172,15 @@ def test_a_move_survives_its_leader(t):
     t.eq(moving(t, move = {"uploads": None}, kill_leader_at = "every").moves[0].outcome, "succeeded")
     calm, killed = moving(t, move = {"data": None}), moving(t, move = {"data": None}, kill_leader_at = "stop")
     t.eq(killed.moves[0].stopped, calm.moves[0].stopped + 3)
+
+def test_reasons_keep_their_released_wording(t):
+    def play(update = "", **faults):
+        return t.simulate("wording.star", params = {"update": update}, signals = [], **faults)
+
+    t.contains(play(unhealthy = ["web@new"]).reason(), "in time: waits for its first good health check")
+    t.contains(play(unhealthy = {"web@new": "3s"}).reason(), "in time: not ready: its health check fails")
+    t.contains([op.reason for op in play(crash = ["web@new"]).ops("other")], "the rollout is rolled back")
+    t.eq(play(start = {"seed@new": "5m"}).reason(), "seed: it took longer than its timeout of 1m0s")
+    t.eq(play("gives_up").reason(), 'web: no signal "promote" within 6h0m0s')
+    t.contains(play("hangs").reason("web"), "waits for an operator: orch rollout promote s/web")
+    t.contains(play("bakes").reason("web"), "waits until web.1 is healthy for 2m0s")
