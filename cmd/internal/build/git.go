@@ -105,9 +105,13 @@ func gitRoot(folder string) string {
 func readTree(ctx context.Context, root, playbook string) (*workTree, error) {
 	ctx, cancel := context.WithTimeout(ctx, gitTimeout)
 	defer cancel()
+	options, err := withoutOwnFilters(ctx, root)
+	if err != nil {
+		return nil, err
+	}
 	// https://git-scm.com/docs/git-status#_porcelain_format_version_2
-	status, err := git(ctx, root, "status", "--porcelain=v2", "-z", "--branch", "--no-ahead-behind", "--no-renames",
-		"--untracked-files=normal", "--ignore-submodules=untracked")
+	status, err := git(ctx, root, append(options, "status", "--porcelain=v2", "-z", "--branch", "--no-ahead-behind",
+		"--no-renames", "--untracked-files=normal", "--ignore-submodules=dirty")...)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +141,30 @@ func readTree(ctx context.Context, root, playbook string) (*workTree, error) {
 		}
 		t.source.Dirty = tracked == ""
 	}
+	if !t.source.Dirty && exists(filepath.Join(root, ".gitmodules")) {
+		if t.source.Dirty, err = hasDirtySubmodule(ctx, root); err != nil {
+			return nil, err
+		}
+	}
 	return t, nil
+}
+
+// hasDirtySubmodule reads each submodule on its own, because `git status` would run their filters.
+func hasDirtySubmodule(ctx context.Context, root string) (bool, error) {
+	files, err := git(ctx, root, "ls-files", "--stage", "-z")
+	if err != nil {
+		return false, err
+	}
+	for line := range strings.SplitSeq(files, "\x00") {
+		_, path, _ := strings.Cut(line, "\t")
+		if !strings.HasPrefix(line, "160000 ") || !exists(filepath.Join(root, path, ".git")) {
+			continue
+		}
+		if t, err := readTree(ctx, filepath.Join(root, path), ""); err != nil || t != nil && t.source.Dirty {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // git returns the output of a command that only reads the repository at root.
@@ -147,8 +174,11 @@ func git(ctx context.Context, root string, args ...string) (string, error) {
 	cmd.Dir, cmd.WaitDelay = root, time.Second
 	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { // in a hook, they name the hook's repository
 		name, _, _ := strings.Cut(v, "=")
-		return slices.Contains([]string{"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY"}, name)
+		return slices.Contains([]string{"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY"}, name) ||
+			name == "GIT_CONFIG" // it would hide the repository's settings from `git config` alone
 	})
+	// A partial clone must not fetch what it lacks. Older versions of git only know the second variable.
+	cmd.Env = append(cmd.Env, "GIT_NO_LAZY_FETCH=1", "GIT_ALLOW_PROTOCOL=")
 	stdout, stderr, err := sizelimit.Limit{Max: maxGitOutput, Hint: "add generated files to .gitignore"}.Output(cmd)
 	switch {
 	case err == nil:

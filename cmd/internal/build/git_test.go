@@ -92,3 +92,36 @@ func TestHangingGitIsStopped(t *testing.T) {
 	_, err := readTree(ctx, dir, "")
 	require.ErrorContains(t, err, "git took more than")
 }
+
+func TestCommitsRunsNoProgramOfTheRepository(t *testing.T) {
+	const (
+		filtered = `echo 'Dockerfile filter=x' >.gitattributes; commit One; `
+		stale    = `; find . -name Dockerfile -exec touch -t 200001010000 {} +`
+		module   = `git rm -qr --cached app; cd app; ` + filtered + `cd ..; touch .gitmodules; commit One; `
+		lfs      = `printf '#!/bin/sh\ncat; echo pointer' >"$BIN/git-lfs"; chmod +x "$BIN/git-lfs"; `
+		clean    = `^ID \(One\)$`
+	)
+	for _, c := range []struct{ name, script, want string }{
+		{"clean", filtered + `git config filter.x.clean "$RUN"; git config filter.x.required true`, clean},
+		{"included", filtered + `git config -f .git/o filter.x.process "$RUN"; git config include.path o`, clean},
+		{"odd name", `git config filter.x=y.clean "$RUN"`, "is not recorded"},
+		{"submodule", module + `git -C app config filter.x.clean "$RUN"`, clean},
+		{"edited submodule", module + `echo x >app/Dockerfile`, "the rest: ID-dirty"},
+		{"partial clone", `git config remote.o.promisor true; git config remote.o.url .
+			git config remote.o.uploadpack "$RUN"; rm .git/objects/$(git rev-parse HEAD: | sed 's|..|&/|')`, ""},
+		{"LFS", lfs + `git config filter.x.clean 'git-lfs clean -- %f'; echo >app/Dockerfile; ` + filtered + ":",
+			clean},
+		{"the user's own", lfs + `git config --global filter.x.clean git-lfs; echo >app/Dockerfile; ` + filtered +
+			`git config filter.x.clean "$RUN"`, clean},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			bin := t.TempDir()
+			t.Setenv("BIN", bin)
+			t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+			t.Setenv("RUN", `touch "$BIN/ran"; false`)
+			got := commits(t, checkout(t, c.script+stale))
+			require.NoFileExists(t, filepath.Join(bin, "ran"))
+			require.Regexp(t, c.want, strings.TrimPrefix(got, "web: ID (One); the rest: "))
+		})
+	}
+}
