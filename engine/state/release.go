@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -16,6 +17,19 @@ const keptReleases = 10
 // judgesAll is the command set since which a release succeeds only once all services that it gives
 // new tasks have proven themselves. Before, one that only scaled succeeded at once.
 const judgesAll = 5
+
+// renewsStacks is the command set since which a stack that is deployed during its removal gets a new time of creation,
+// and so none of the archived logs.
+const renewsStacks = 12
+
+// NumberedSince returns the time since which numbers of releases refer to this stack. That is before its creation if it
+// was deployed during its removal, because it then keeps its releases.
+func (v View) NumberedSince(st *api.Stack) time.Time {
+	if all := v.Releases(st.Name); len(all) > 0 && all[0].CreatedAt.AsTime().Before(st.CreatedAt.AsTime()) {
+		return all[0].CreatedAt.AsTime()
+	}
+	return st.CreatedAt.AsTime()
+}
 
 // putRelease commits a release and starts it, unless the policy of the one under way is to queue
 // newer ones.
@@ -54,6 +68,9 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 		st = &api.Stack{Name: r.Stack, CreatedAt: w.now}
 	} else {
 		st = proto.CloneOf(st)
+	}
+	if st.Removed && w.set >= renewsStacks {
+		st.CreatedAt = w.now
 	}
 	st.Release++
 	w.renew(st, r.Spec)

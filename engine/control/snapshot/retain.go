@@ -18,7 +18,7 @@ const maxSnapshots = 3
 func Complete(v state.View, stack string) []*api.Volume {
 	st := v.Stack(stack)
 	return slices.DeleteFunc(v.SnapshotsOf(stack), func(snap *api.Volume) bool {
-		return !isComplete(snap) || st == nil || snap.CreatedAt.AsTime().Before(st.CreatedAt.AsTime())
+		return !isComplete(snap) || st == nil || snap.CreatedAt.AsTime().Before(v.NumberedSince(st))
 	})
 }
 
@@ -26,7 +26,7 @@ func Complete(v state.View, stack string) []*api.Volume {
 // if that was superseded, the one that has taken its place.
 func undecided(v state.View, snap *api.Volume) *api.Release {
 	st := v.Stack(snap.Stack())
-	if st == nil || snap.CreatedAt.AsTime().Before(st.CreatedAt.AsTime()) {
+	if st == nil || snap.CreatedAt.AsTime().Before(v.NumberedSince(st)) {
 		return nil
 	}
 	for _, r := range v.Releases(st.Name) {
