@@ -76,8 +76,9 @@ func (a *Archive) Run(ctx context.Context) {
 
 // Resize sets how many bytes the logs may take. It doesn't block.
 func (a *Archive) Resize(size uint64) {
-	a.size.Store(size)
-	a.resized.Set()
+	if a.size.Swap(size) != size {
+		a.resized.Set()
+	}
 }
 
 // Logs returns the logs of a task and its sidecars.

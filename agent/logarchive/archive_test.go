@@ -169,12 +169,12 @@ func TestCrashAndDamage(t *testing.T) {
 
 func TestOldestLogsMakeRoom(t *testing.T) {
 	r := newRig(t)
-	r.Resize(3 * 4096)
-	for n := 1; n <= 4; n++ {
+	r.Resize(4 * 4096)
+	for n := 0; n <= 4; n++ {
 		require.NoError(t, r.save(attempt(n), requests(1)))
 	}
-	require.ErrorContains(t, r.save(attempt(5), requests(5000)), "larger than the archive")
-	r.keeps(2, 3, 4)
+	require.ErrorContains(t, r.save(attempt(5), requests(500)), "a quarter of the archive")
+	r.keeps(1, 2, 3, 4)
 
 	r.restart()
 	r.free.Store(100<<20 + 2*4096)
@@ -248,4 +248,20 @@ func TestList(t *testing.T) {
 func TestChains(t *testing.T) {
 	long, a, b := &logarchive.Log{To: 9}, &logarchive.Log{From: 1, To: 2}, &logarchive.Log{From: 3, To: 4}
 	require.Equal(t, [][]*logarchive.Log{{long}, {a, b}}, logarchive.Chains([]*logarchive.Log{b, long, a}))
+}
+
+func TestOnlyANewSizeWakesTheArchive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var scans atomic.Int32
+		a := logarchive.Open(logarchive.Config{Size: 1, Disk: func() (logarchive.Disk, error) {
+			scans.Add(1)
+			return logarchive.Disk{}, nil
+		}})
+		go a.Run(t.Context())
+		for _, size := range []uint64{1, 2, 2} {
+			a.Resize(size)
+			synctest.Wait()
+			require.EqualValues(t, size, scans.Load())
+		}
+	})
 }

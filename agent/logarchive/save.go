@@ -16,7 +16,7 @@ type Source interface {
 
 var (
 	errDiskFull = errors.New("the disk is nearly full")
-	errTooLarge = errors.New("the log is larger than the archive: see `orch cluster log-archive`")
+	errTooLarge = errors.New("the log is larger than a quarter of the archive: see `orch cluster log-archive`")
 )
 
 // Wants reports whether a log is expected and has yet to be saved.
@@ -86,7 +86,7 @@ type boundedFile struct {
 
 // Write implements io.Writer.
 func (b *boundedFile) Write(p []byte) (int, error) {
-	if b.written += int64(len(p)); onDisk(b.written) > b.a.size.Load() {
+	if b.written += int64(len(p)); onDisk(b.written) > b.a.size.Load()/4 { // one log must not evict all others
 		return 0, errTooLarge
 	}
 	if d, err := b.a.cfg.Disk(); err != nil || d.Free < d.reserve()/2 {

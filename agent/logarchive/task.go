@@ -18,7 +18,7 @@ type Key struct {
 // main returns the key of the task that a sidecar belongs to.
 func (k Key) main() Key { return Key{task.MainID(k.ID), k.Created} }
 
-// Task says whose a log is.
+// Task describes the task that wrote a log.
 type Task struct {
 	Key
 	Runtime      string `json:"runtime"`

@@ -12,7 +12,7 @@ import (
 
 // When logs are archived, and why, is in agent/logarchive/DESIGN.md.
 const (
-	archiveTimeout = 2 * time.Minute // for one attempt
+	archiveTimeout = 2 * time.Minute // for one attempt, including the wait for its turn
 	keptTail       = 5000            // lines of a log that can't be archived whole
 	hurryTimeout   = time.Second     // for those lines, once another task waits for the id
 )
@@ -22,13 +22,13 @@ func (w *Worker) archive(ctx context.Context, r Runtime, t logarchive.Task) erro
 	if !w.Archive.Wants(t.Key) {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
+	defer cancel()
 	unlock, err := w.archiving.Lock(ctx, r.Name())
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
-	defer cancel()
 	return w.Archive.Save(ctx, t, r, -1)
 }
 

@@ -1,6 +1,7 @@
 package worker_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -127,5 +128,39 @@ func TestALogThatHangsKeepsNoTask(t *testing.T) {
 		r.removeMain()
 		r.settle(4 * time.Minute)
 		require.True(r, r.w.Bare())
+	})
+}
+
+func TestLogsThatHangTimeOutTogether(t *testing.T) {
+	archiving(t, func(r *rig) {
+		for n := range 10 {
+			id := fmt.Sprintf("s/web.%d#1", n+1)
+			r.assign(n == 0, as(id, createdAt(1)))
+			r.write(id, time.Hour, "a")
+		}
+		r.assign(true)
+		r.settle(7 * time.Minute)
+		require.True(r, r.w.Bare())
+	})
+}
+
+func TestALogThatIsDeletedBeforeItsTurnIsReported(t *testing.T) {
+	archiving(t, func(r *rig) {
+		for _, created := range []int64{1, 2} {
+			r.assign(true, as(main, createdAt(created)))
+			r.write(main, 0, slices.Repeat([]string{"x"}, 1000)...)
+			r.removeMain()
+			r.settle(time.Hour)
+		}
+		go r.w.Archive.Run(r.Context())
+		problems := ""
+		ask := &api.LogRequest{TaskIds: []string{main, main}, Created: []int64{1, 2}, Tail: -1}
+		require.NoError(r, r.w.Logs(r.Context(), ask, func(b *api.LogBatch) error {
+			r.w.Archive.Resize(0)
+			r.settle(0)
+			problems += b.Error
+			return nil
+		}))
+		require.Equal(r, "logs of task "+main+": the log has just been deleted from the archive", problems)
 	})
 }

@@ -56,7 +56,7 @@ func (w *Worker) Logs(ctx context.Context, ask *api.LogRequest, send func(*api.L
 	for _, logs := range logarchive.Chains(archived) {
 		var chain []reader
 		for _, l := range logs {
-			chain = append(chain, w.reader(nil, l.Key))
+			chain = append(chain, w.logReader(nil, l.Key, true))
 		}
 		all = append(all, chain)
 	}

@@ -3,6 +3,7 @@ package worker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -21,6 +22,11 @@ func taskReader(id string, read func(context.Context, *api.LogRequest, logfilter
 
 // reader returns the reader of a log in the archive, or else in a runtime, which may be nil.
 func (w *Worker) reader(r Runtime, k logarchive.Key) reader {
+	return w.logReader(r, k, w.Archive.Log(k) != nil)
+}
+
+// logReader is reader for a caller who knows whether the archive had the log.
+func (w *Worker) logReader(r Runtime, k logarchive.Key, wasArchived bool) reader {
 	return taskReader(k.ID, func(ctx context.Context, ask *api.LogRequest, emit logfilter.Emit) error {
 		return logfilter.Read(ask.Filter, logOptions(ask), func(opt task.LogOptions, emit logfilter.Emit) error {
 			log := w.Archive.Log(k)
@@ -31,7 +37,9 @@ func (w *Worker) reader(r Runtime, k logarchive.Key) reader {
 					return err
 				}
 			}
-			if log == nil {
+			if log == nil && wasArchived {
+				return errors.New("the log has just been deleted from the archive")
+			} else if log == nil {
 				return nil
 			}
 			err := w.Archive.Read(ctx, log, opt, emit)

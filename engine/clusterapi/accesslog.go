@@ -42,7 +42,7 @@ func (s *Server) accessLogs(
 			}
 			known[n.Id] = true
 			open++
-			logs.add(func(ctx context.Context, emit func(*api.LogBatch) error) error {
+			logs.add(0, func(ctx context.Context, emit func(*api.LogBatch) error) error {
 				return s.accessLog(ctx, n.Id, ask, emit)
 			})
 		}

@@ -55,6 +55,10 @@ const (
 	// maxTailedTasks is how far a request for just the newest lines goes back in each slot. A week of crashes would
 	// otherwise bury them.
 	maxTailedTasks = 6
+	// maxSearchedTasks is how many removed tasks a search reads before it follows new lines, as the web UI does.
+	maxSearchedTasks = 100
+	// archivePatience is how long followed lines wait for the older ones of removed tasks.
+	archivePatience = 10 * time.Second
 )
 
 // isTailOnly reports whether a request is for the newest lines, and doesn't search.
@@ -139,4 +143,13 @@ func removedTasks(v state.View, m *api.LogsRequest, listed []loggedTask) (remove
 		}
 	}
 	return removed
+}
+
+// limitSearch applies maxSearchedTasks to removed tasks, which are sorted newest first. It warns if it drops any.
+func limitSearch(m *api.LogsRequest, removed []loggedTask) (kept []loggedTask, warning string) {
+	if !m.Follow || m.Tail < 0 || m.Filter == nil || m.Since != nil || len(removed) <= maxSearchedTasks {
+		return removed, ""
+	}
+	return removed[:maxSearchedTasks], fmt.Sprintf("only the newest %d of %d removed tasks were searched: "+
+		"to search all, run `orch logs --grep` without --follow", maxSearchedTasks, len(removed))
 }

@@ -63,6 +63,12 @@ func TestLogsOfRemovedTasks(t *testing.T) {
 		node := []string{"a", "b"}[i%2]
 		tasks[node] = append(tasks[node], &api.LoggedTask{Id: id, Created: now - int64(i+1)})
 	}
+	const searched = "only the newest 100 of 101 removed tasks were searched: " +
+		"to search all, run `orch logs --grep` without --follow"
+	d.must(stackOf("many", program("web")))
+	for range 101 {
+		tasks["c"] = append(tasks["c"], &api.LoggedTask{Id: "many/x.1#1", Created: now - 1})
+	}
 	_, h := apiconnect.NewClusterServiceHandler(d.Server)
 	server := httptest.NewServer(h)
 	defer server.Close()
@@ -83,6 +89,8 @@ func TestLogsOfRemovedTasks(t *testing.T) {
 		{&api.LogsRequest{Stack: "s", Service: "x", Tail: 1}, "", "9 8 7 6 5 4", 3, 2},
 		{&api.LogsRequest{Stack: "s", Service: "x", Tail: 1, Filter: &api.LogFilter{}}, "", "10 9 8 7 6 5 4", 3, 2},
 		{&api.LogsRequest{Task: "s/web.2#1", Tail: -1, Follow: true}, "", "1", 3, 1},
+		{&api.LogsRequest{Stack: "many", Service: "x", Run: 1, Tail: 1, Follow: true, Filter: &api.LogFilter{}},
+			"", searched + strings.Repeat(" 1", 100), 3, 1},
 		{&api.LogsRequest{Task: live.Id, Tail: -1}, "", "0", 0, 1},
 		{&api.LogsRequest{Task: "s/web.3#1", Tail: -1}, "a", warning + " not_found", 3, 0},
 		{&api.LogsRequest{Task: "gone/web.1#1", Stack: "s", Tail: -1}, "", "not_found", 0, 0},

@@ -49,9 +49,9 @@ func (s *Server) Logs(
 	if listed != nil {
 		v = s.Store.View() // the nodes may have listed tasks that are newer than the first view
 	}
-	removed := removedTasks(v, m, listed)
-	if unasked != "" {
-		if err := out.Send(&api.LogBatch{Error: unasked}); err != nil {
+	removed, unsearched := limitSearch(m, removedTasks(v, m, listed))
+	if warning := strings.Trim(unasked+"; "+unsearched, "; "); warning != "" {
+		if err := out.Send(&api.LogBatch{Error: warning}); err != nil {
 			return err
 		}
 	}
@@ -232,9 +232,13 @@ func (f *follower) read(tasks []loggedTask, follow bool, tail int32) {
 		}
 		ask.TaskIds, ask.Created = append(ask.TaskIds, t.id), append(ask.Created, t.created)
 	}
+	awaited := archivePatience
+	if follow {
+		awaited = 0
+	}
 	for node, ask := range byNode {
 		f.open++
-		f.add(func(ctx context.Context, emit func(*api.LogBatch) error) error {
+		f.add(awaited, func(ctx context.Context, emit func(*api.LogBatch) error) error {
 			err := f.server.logsOn(ctx, node, ask, emit)
 			if errors.Is(err, context.Canceled) {
 				return nil

@@ -65,9 +65,9 @@ func (n *nodeLogs) close() {
 	n.running.Wait()
 }
 
-// add adds the log of a node, which read passes to emit.
-func (n *nodeLogs) add(read func(ctx context.Context, emit func(*api.LogBatch) error) error) {
-	s := n.merge.Stream()
+// add adds the log of a node, which read passes to emit. awaited is as for timeline.Merge.AwaitedStream.
+func (n *nodeLogs) add(awaited time.Duration, read func(ctx context.Context, emit func(*api.LogBatch) error) error) {
+	s := n.merge.AwaitedStream(awaited)
 	n.running.Go(func() {
 		defer s.Close()
 		var last time.Time

@@ -28,10 +28,11 @@ type Merge[T any] struct {
 
 // Stream is one of the streams of a Merge. One goroutine writes to it.
 type Stream[T any] struct {
-	of     *Merge[T]
-	items  []queued[T] // oldest first
-	closed bool
-	taken  wake.Signal // for Put
+	of      *Merge[T]
+	items   []queued[T] // oldest first
+	closed  bool
+	awaited time.Time   // until then, Patience doesn't apply to its silence
+	taken   wake.Signal // for Put
 }
 
 type queued[T any] struct {
@@ -40,8 +41,11 @@ type queued[T any] struct {
 }
 
 // Stream adds a stream.
-func (m *Merge[T]) Stream() *Stream[T] {
-	s := &Stream[T]{of: m}
+func (m *Merge[T]) Stream() *Stream[T] { return m.AwaitedStream(0) }
+
+// AwaitedStream adds a stream of old items. For the given time, the others wait for it regardless of Patience.
+func (m *Merge[T]) AwaitedStream(d time.Duration) *Stream[T] {
+	s := &Stream[T]{of: m, awaited: time.Now().Add(d)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.streams = append(m.streams, s)
@@ -110,12 +114,15 @@ func (m *Merge[T]) Next(ctx context.Context) ([]T, error) {
 // how much longer that will take, or 0 if it depends on the streams alone. The caller holds m.mu.
 func (m *Merge[T]) take() (item T, found bool, wait time.Duration) {
 	var oldest *Stream[T]
+	var awaited time.Time
 	silent, full := false, false
 	m.streams = slices.DeleteFunc(m.streams, func(s *Stream[T]) bool { return s.closed && len(s.items) == 0 })
 	for _, s := range m.streams {
 		switch {
 		case len(s.items) == 0:
-			silent = true
+			if silent = true; s.awaited.After(awaited) {
+				awaited = s.awaited
+			}
 		case oldest == nil || m.At(s.items[0].item).Before(m.At(oldest.items[0].item)):
 			oldest = s
 		}
@@ -123,6 +130,11 @@ func (m *Merge[T]) take() (item T, found bool, wait time.Duration) {
 	}
 	if oldest == nil || silent && m.Patience == 0 {
 		return item, false, 0
+	}
+	if silent {
+		if wait = time.Until(awaited); wait > 0 {
+			return item, false, wait
+		}
 	}
 	first := oldest.items[0]
 	if wait = m.Patience - time.Since(first.since); silent && !full && wait > 0 {

@@ -133,3 +133,17 @@ func BenchmarkMerge(b *testing.B) {
 		left -= len(all)
 	}
 }
+
+func TestAwaitedStreamComesFirstUnlessItHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := merge(time.Millisecond)
+		old, current := m.AwaitedStream(time.Minute), m.Stream()
+		_ = current.Put(t.Context(), line{at: 2}) // there is room
+		time.AfterFunc(time.Second, func() { _ = old.Put(t.Context(), line{at: 1}) })
+		for _, want := range []line{{at: 1}, {at: 2}} {
+			if got, err := m.Next(t.Context()); !slices.Equal(got, []line{want}) {
+				t.Fatalf("got %v and %v, want %v", got, err, want)
+			}
+		}
+	})
+}
