@@ -78,7 +78,7 @@ func Coming(
 		out.Reason = "the simulation of further steps takes too long"
 	default:
 		waits, _, _ := rollout.Waits(w.State.View(), r, w.Now)
-		out.Reason = "the simulation ends while the rollout is " + waits
+		out.Reason = "the simulation ends at this step: " + waits
 	}
 	return out, nil
 }

@@ -35,6 +35,7 @@ func Parse(text string) (time.Duration, error) {
 }
 
 // Format is Duration.String without the zeros at its end: "15m", not "15m0s".
-func Format(d time.Duration) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
-}
+func Format(d time.Duration) string { return Shorten(d.String()) }
+
+// Shorten is Format for a duration that is already text.
+func Shorten(text string) string { return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text) }

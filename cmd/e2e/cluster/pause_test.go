@@ -112,7 +112,7 @@ func TestEnginesComeBackOneByOne(t *testing.T) {
 
 	f.program = later
 	f.start("n4")
-	e2e.Says(t, unlock("n2"), "waits for a quorum")
+	e2e.Says(t, unlock("n2"), "waiting for a quorum")
 	f.doctor("n2").Finds("no quorum", "n1 at "+f.address["n1"], "orch cluster recover")
 	laptop.Finds("no quorum", "start the engines that are down")
 	unlock("n3")

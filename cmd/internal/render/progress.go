@@ -121,7 +121,7 @@ func rollbackText(s *api.StackStatus) string {
 	if s.Phase != api.PhaseRollback || s.Outcome != "" {
 		return ""
 	}
-	return fmt.Sprintf("Rolling back release %d: %s", s.Release, term.Line(s.Reason))
+	return fmt.Sprintf("Rolling back release %d: %s", s.Release, ResultText(s.Reason))
 }
 
 // paint updates the block of lines on a terminal.
@@ -207,7 +207,7 @@ func (p *Progress) end(s *api.StackStatus, converged bool) {
 	}
 	fmt.Fprintf(p.out, "Converged after %s%s.\n", rounded(time.Since(p.started)), where)
 	if s.Reason != "" {
-		fmt.Fprintln(p.out, "  "+term.Line(s.Reason))
+		fmt.Fprintln(p.out, sentence(s.Reason))
 	}
 	for _, svc := range s.Services {
 		if svc.Mode != api.ModeJob && svc.Reason != "" { // its tasks have exited

@@ -123,17 +123,11 @@ func OpResult(r *api.Rollout, op *api.Op) string {
 	case op.Kind == api.OpBegin, (op.Kind == api.OpSucceed || op.Kind == api.OpFail) && op.Reason == r.Reason:
 		return ""
 	}
-	return ResultText(op, op.Reason)
+	return ResultText(op.Reason)
 }
 
-// ResultText returns the result of an op or of one of its samples for people. Results have the op's durations in Go's
-// form, which strategies and their tests may rely on.
-func ResultText(op *api.Op, result string) string {
-	for _, d := range []time.Duration{op.Timeout.AsDuration(), op.Probe.GetWindow().AsDuration()} {
-		result = strings.Replace(result, "in "+d.String(), "in "+span.Format(d), 1)
-	}
-	return term.Line(result)
-}
+// ResultText returns the result of an op or a sample, or a reason that quotes one, as a line for people.
+func ResultText(result string) string { return term.Line(rollout.Readable(result)) }
 
 // SlotCounts returns how many slots have the new and the old version, and how many surge tasks there are.
 func SlotCounts(s *api.RolloutStatus) string {

@@ -61,7 +61,7 @@ func WatchRollout(cmd *cobra.Command, client clients.Cluster, service, output st
 		case api.OutcomeSucceeded:
 			return nil
 		default:
-			why := term.Line(r.Reason)
+			why := ResultText(r.Reason)
 			return cli.Exit(1, fmt.Sprintf("orch: the rollout of %s %s: %s", service, phrase.Outcome(r.Outcome), why))
 		}
 	}
@@ -119,10 +119,8 @@ func (p *rolloutProgress) print(s *api.RolloutStatus) {
 		return
 	}
 	p.wait = wait
-	if r.Outcome == api.OutcomeSucceeded || r.Outcome == api.OutcomeSuperseded {
-		fmt.Fprintln(p.out, withReason(r.Outcome, r.Reason))
-	} else if r.Outcome != "" {
-		fmt.Fprintln(p.out, inWords(r.Outcome)) // the command's error has the reason
+	if r.Outcome != "" {
+		fmt.Fprintln(p.out, withReason(r.Outcome, r.Reason)) // scripts read this line
 	} else if len(r.Journal) == 0 || r.Journal[len(r.Journal)-1].EndedAt == nil {
 		fmt.Fprintln(p.out, "… "+term.Line(s.WaitsFor))
 	}
@@ -131,8 +129,11 @@ func (p *rolloutProgress) print(s *api.RolloutStatus) {
 // rolloutTitle returns the service, the versions and the strategy of a rollout.
 func rolloutTitle(s *api.RolloutStatus) string {
 	r := s.Rollout
-	return fmt.Sprintf("%s, release %d: %s -> %s with strategy %s",
-		s.Service, r.Release, r.FromVersion, r.ToVersion, StrategyName(r))
+	how := "with strategy " + StrategyName(r)
+	if r.Plain {
+		how = "as a rollback"
+	}
+	return fmt.Sprintf("%s, release %d: %s -> %s %s", s.Service, r.Release, r.FromVersion, r.ToVersion, how)
 }
 
 const (
@@ -145,7 +146,7 @@ func rolloutBlock(s *api.RolloutStatus) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "%s, %s\n", rolloutTitle(s), inWords(RolloutState(s.Rollout)))
 	if r := s.Rollout; r.Reason != "" && (r.Outcome == "" || r.Outcome == api.OutcomeSucceeded) {
-		fmt.Fprintln(&out, "  "+term.Line(r.Reason))
+		fmt.Fprintln(&out, "  "+ResultText(r.Reason))
 	}
 	ops := s.Rollout.Journal
 	if n := len(ops) - blockOps; n > 0 {

@@ -9,6 +9,7 @@ import (
 	"orch/cmd/internal/shellwords"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/control/status"
 )
 
@@ -32,11 +33,11 @@ func StackState(s *api.StackStatus) (state, why string) {
 	case s.Stopped:
 		return "stopping", why
 	case s.Outcome == api.OutcomeRolledBack:
-		return "rolled back", s.Reason
+		return "rolled back", rollout.Readable(s.Reason)
 	case s.Phase == api.PhaseRollback && s.Outcome == "":
-		return "rolling back", s.Reason
+		return "rolling back", rollout.Readable(s.Reason)
 	case s.Failed:
-		return "failed", cmp.Or(s.Reason, why)
+		return "failed", rollout.Readable(cmp.Or(s.Reason, why))
 	case s.Converged:
 		return "running", s.Reason
 	}

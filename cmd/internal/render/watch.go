@@ -126,7 +126,7 @@ func interrupted(stack string, release uint64, ephemeral bool) error {
 // failureText returns why a release failed or doesn't converge. head starts the list of its services' reasons.
 func failureText(s *api.StackStatus, head string) string {
 	lines, a := []string{head}, status.AftermathOf(s)
-	switch why := term.Line(s.Reason); {
+	switch why := ResultText(s.Reason); {
 	case a != nil && s.Outcome == api.OutcomeRolledBack:
 		lines[0] = fmt.Sprintf("orch: release %d of stack %s was rolled back: %s",
 			s.Release, s.Stack, term.Line(a.Reason))

@@ -38,7 +38,7 @@ func TestASuccessShowsItsReason(t *testing.T) {
 	s := &api.StackStatus{Converged: true, Outcome: api.OutcomeSucceeded, Reason: "job setup failed"}
 	var out strings.Builder
 	NewProgress(&out, "text").end(s, true)
-	require.Contains(t, out.String(), s.Reason)
+	require.Contains(t, out.String(), ".\nJob setup failed.\n")
 	_, why := StackState(s)
 	require.Equal(t, s.Reason, why)
 }
@@ -48,4 +48,19 @@ func TestOpsHaveShortDurations(t *testing.T) {
 	require.Equal(t, "pause 6h", OpText(op))
 	op = &api.Op{Probe: &api.Probe{Window: durationpb.New(time.Minute)}, Reason: "9 requests in 1m0s"}
 	require.Equal(t, "9 requests in 1m", OpResult(&api.Rollout{}, op))
+}
+
+func TestAFailureHasShortDurations(t *testing.T) {
+	s := &api.StackStatus{Outcome: api.OutcomeRolledBack, Reason: `web: no signal "promote" within 6h0m0s`}
+	_, why := StackState(s)
+	require.Regexp(t, "within 6h$", why)
+	require.Regexp(t, "within 6h$", failureText(s, ""))
+}
+
+func TestAWatchedRolloutEndsWithItsOutcome(t *testing.T) {
+	var out strings.Builder
+	s := &api.RolloutStatus{Rollout: &api.Rollout{Plain: true, Outcome: api.OutcomeRolledBack, Reason: "aborted"}}
+	(&rolloutProgress{out: &out}).print(s)
+	require.Regexp(t, "rolled_back: aborted\n$", out.String())
+	require.NotContains(t, rolloutTitle(s), "strategy")
 }

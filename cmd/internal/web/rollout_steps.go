@@ -93,7 +93,7 @@ func isWaitAfterReplace(op, next *api.Op) bool {
 // record fills in what has become of a step that has begun.
 func (s *rolloutStep) record(r *api.Rollout, first, last *api.Op) {
 	s.begun, s.origin = first.BegunAt.AsTime(), cmp.Or(last.Origin, first.Origin)
-	end, reason := last.EndedAt, render.ResultText(last, phrase.Reason(last))
+	end, reason := last.EndedAt, render.ResultText(phrase.Reason(last))
 	switch {
 	case end == nil && r.Outcome == "":
 		s.State, s.Tone, s.Result = stepCurrent, busy, samplesSoFar(last)
@@ -134,7 +134,7 @@ func samplesSoFar(op *api.Op) string {
 		text += fmt.Sprintf(", %d bad", n)
 	}
 	if last := op.Samples[len(op.Samples)-1].Reason; last != "" {
-		text += "; the latest: " + render.ResultText(op, last)
+		text += "; the latest: " + render.ResultText(last)
 	}
 	return text
 }

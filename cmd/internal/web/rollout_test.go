@@ -349,8 +349,8 @@ func TestRolloutViewHasReadableDurations(t *testing.T) {
 	c, hours := newRolloutCluster(t), durationpb.New(6*time.Hour)
 	r := c.status.Rollout
 	r.To.Task = &api.TaskSpec{Image: r.From.Task.Image, StopGrace: hours}
-	r.Journal[1] = endedOp(&api.Op{Kind: api.OpAnalyze, Interval: hours, Timeout: hours, Reason: "in 6h0m0s"}, false)
-	c.expect(t, []string{"6h apart", "In 6h.", "stop_grace: ", "6h"}, "0m0s", "21600")
+	r.Journal[1] = endedOp(&api.Op{Kind: api.OpAnalyze, Interval: hours, Reason: "9 requests in 6h0m0s"}, false)
+	c.expect(t, []string{"6h apart", "9 requests in 6h.", "stop_grace: ", "6h"}, "0m0s", "21600")
 }
 
 func TestRolloutButtonsHaveOnePrimary(t *testing.T) {

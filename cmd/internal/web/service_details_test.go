@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/url"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
@@ -70,4 +71,14 @@ func TestServiceRollsBackOnce(t *testing.T) {
 	}
 	c.down = errors.New("timed out")
 	p.has(c.text(t, "/service/shop/web"), "!Roll back…", "The rollback can't be shown")
+}
+
+func TestARefusedRollbackIsCached(t *testing.T) {
+	p := &serviceRollback{}
+	for code, want := range map[connect.Code]time.Duration{
+		connect.CodeFailedPrecondition: releasesEvery, connect.CodeUnavailable: pollRetry,
+	} {
+		p.err = connect.NewError(code, errors.New("no"))
+		require.Equal(t, want, p.life())
+	}
 }

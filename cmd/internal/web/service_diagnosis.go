@@ -60,7 +60,7 @@ func serviceProblem(svc *api.ServiceStatus, b badge, e *api.Explanation, hasRoll
 	add("", svc.Reason)
 	add("Last failure: ", svc.LastFailure)
 	for _, d := range e.GetDependencies() {
-		add("It waits for "+d.Service+": ", d.Missing)
+		add("It is waiting for "+d.Service+": ", d.Missing)
 	}
 	if slots := e.GetSlots(); len(n.Text) == 0 && len(slots) > 0 {
 		add(taskName(slots[0].Id)+": ", slots[0].Reason)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -16,6 +17,19 @@ import (
 // serviceRollback caches the dry run of a service's rollback.
 type serviceRollback struct{ recent[api.ApplyResponse] }
 
+func (p *serviceRollback) isRefused() bool {
+	code := connect.CodeOf(p.err)
+	return code == connect.CodeFailedPrecondition || code == connect.CodePermissionDenied
+}
+
+// life returns how long the result is kept. A refusal is an answer like any other.
+func (p *serviceRollback) life() time.Duration {
+	if p.err != nil && !p.isRefused() {
+		return pollRetry
+	}
+	return releasesEvery
+}
+
 // button returns the button that rolls a service back, or none if the cluster would refuse that. If the cluster can't
 // tell, it returns a notice instead.
 func (p *serviceRollback) button(
@@ -24,14 +38,11 @@ func (p *serviceRollback) button(
 	if stack, _ := spec.SplitServiceID(id); !snap.may("rollback-service", stack) {
 		return nil, nil
 	}
-	life := releasesEvery
-	if p.err != nil {
-		life = pollRetry
-	}
+	life := p.life()
 	p.refresh(ctx, snap.revision(id), life, func(ctx context.Context) (*connect.Response[api.ApplyResponse], error) {
 		return c.RollbackService(ctx, connect.NewRequest(&api.RollbackServiceRequest{Service: id, Confirm: true}))
 	})
-	if code := connect.CodeOf(p.err); code == connect.CodeFailedPrecondition || code == connect.CodePermissionDenied {
+	if p.isRefused() {
 		return nil, nil
 	} else if p.err != nil {
 		return nil, failedPart("rollback", p.err)

@@ -94,7 +94,7 @@ func stackServices(snap *snapshot, st *api.StackStatus) *tree.Element {
 			state.Note = cmp.Or(state.Note, svc.LastFailure)
 		}
 		if state.State == awaitsOperator {
-			state.Note = "its rollout waits for an operator" // the reason is a command, and the notice has its button
+			state.Note = "its rollout is waiting for an operator" // the reason is a command; the notice has its button
 		}
 		image := cell{Text: serviceImage(svc, spec.ShortImage), IsCode: true}
 		if svc.Image == "" {

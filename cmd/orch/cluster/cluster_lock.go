@@ -99,7 +99,7 @@ terminal or from standard input.`,
 				return fmt.Errorf("node %s is unlocked, but %s", s.Name, s.Reason)
 			}
 			if s.NoQuorum {
-				return cli.Report(cmd, nil, "Node %s is unlocked. It waits for a quorum, so start or unlock the "+
+				return cli.Report(cmd, nil, "Node %s is unlocked. It is waiting for a quorum, so start or unlock the "+
 					"other engines, too.", s.Name)
 			}
 			return cli.Report(cmd, nil, "Node %s is unlocked.", s.Name)

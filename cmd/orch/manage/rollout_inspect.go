@@ -55,7 +55,7 @@ func printRollout(out io.Writer, s *api.RolloutStatus) error {
 			render.OpResult(s.Rollout, op), by)
 		for i, x := range op.Samples {
 			result := map[bool]string{true: "good", false: "bad"}[x.Ok]
-			ops.Row("", "", fmt.Sprintf("  sample %d: %s", i+1, result), "", "", render.ResultText(op, x.Reason), "")
+			ops.Row("", "", fmt.Sprintf("  sample %d: %s", i+1, result), "", "", render.ResultText(x.Reason), "")
 		}
 	}
 	if err := ops.Flush(); err != nil {

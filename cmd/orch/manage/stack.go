@@ -12,6 +12,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/spec"
 )
 
@@ -66,23 +67,17 @@ table, and adds the hash of the playbook's files.`,
 		return r.Msg.Releases, nil
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.Release) *cli.Table {
-		t := &cli.Table{Header: []string{"RELEASE", "OUTCOME", "CAUSE", "BY", "AGE", "PARAMS", "REASON", "BUNDLE"}}
+		t := &cli.Table{Header: []string{
+			"RELEASE", "OUTCOME", "CAUSE", "BY", "AGE", "PARAMS", "REASON", "BUNDLE", "COMMIT", "SOURCE",
+		}}
 		t.Compact = &cli.Compact{
 			Columns: t.Header[:6], Shorten: []string{"CAUSE", "BY", "PARAMS"},
-			Notes: []string{"REASON"}, NotePrefix: "Release ",
-		}
-		if slices.ContainsFunc(all, func(r *api.Release) bool { return r.Source != nil }) {
-			t.Header = append(t.Header, "COMMIT", "SOURCE")
-			t.Compact.Columns = slices.Concat(t.Compact.Columns, []string{"COMMIT"})
-			t.Compact.Notes = []string{"SOURCE", "REASON"}
+			Notes: []string{"SOURCE", "REASON"}, NotePrefix: "Release ",
 		}
 		for _, r := range all {
-			row := []string{
-				strconv.FormatUint(r.Number, 10), render.ReleaseState(r), r.Cause, r.By, cli.Ago(r.CreatedAt),
-				r.ParamsJson, r.Reason, cli.ShortID(r.BundleHash), render.CommitCell(r.Source),
-				spec.SourceText(r.Source),
-			}
-			t.Add(row[:len(t.Header)]...)
+			t.Add(strconv.FormatUint(r.Number, 10), render.ReleaseState(r), r.Cause, r.By, cli.Ago(r.CreatedAt),
+				r.ParamsJson, rollout.Readable(r.Reason), cli.ShortID(r.BundleHash), render.CommitCell(r.Source),
+				spec.SourceText(r.Source))
 		}
 		return t
 	})

@@ -129,7 +129,7 @@ func printStackStatus(cmd *cobra.Command, s *api.StackStatus) error {
 	if a := status.AftermathOf(s); a != nil {
 		state = strings.Join(slices.Insert(render.AftermathLines(a), 0, state+": "+term.Line(a.Reason)), "\n")
 	} else if s.Reason != "" {
-		state += ": " + term.Line(s.Reason)
+		state += ": " + render.ResultText(s.Reason)
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Stack %s, release %d: %s\n\n", s.Stack, s.Release, state)
 	t := &cli.Table{Header: []string{"SERVICE", "READY", "STATE", "WHY"}}

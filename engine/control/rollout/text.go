@@ -11,6 +11,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
+	"orch/internal/lazyregexp"
 	"orch/internal/span"
 )
 
@@ -23,6 +24,12 @@ func Text(op *api.Op) string { return op.Kind + afterKind(op, time.Duration.Stri
 
 // Details returns what Label says about an op besides its kind: "web.1 web.2, start-first".
 func Details(op *api.Op) string { return strings.TrimLeft(afterKind(op, span.Format), ",: ") }
+
+var resultDuration = lazyregexp.New(`(no (signal "[^"]*"|answer) within|(requests|version) in) (\d+h)?\d+m0s`)
+
+// Readable shortens the durations in the result of an op, or in a reason that quotes one. Results have them in Go's
+// form, which strategies and their tests may rely on.
+func Readable(result string) string { return resultDuration.ReplaceAllStringFunc(result, span.Shorten) }
 
 func afterKind(op *api.Op, format func(time.Duration) string) string {
 	var out strings.Builder

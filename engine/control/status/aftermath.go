@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -29,7 +30,8 @@ func AftermathOf(s *api.StackStatus) *Aftermath {
 		return nil
 	}
 	a := &Aftermath{
-		Failure: fmt.Sprintf("release %d %s", s.Release, phrase.Outcome(s.Outcome)), Reason: s.Reason, Log: s.FailedLog,
+		Failure: fmt.Sprintf("release %d %s", s.Release, phrase.Outcome(s.Outcome)),
+		Reason:  rollout.Readable(s.Reason), Log: s.FailedLog,
 	}
 	if strings.Contains(a.Log, "#") { // the reason needn't name the task's log as well
 		a.Reason = strings.Replace(a.Reason, phrase.Text(phrase.MoreInLogs(a.Log, nil)), "", 1)
@@ -84,7 +86,7 @@ func OwnReason(stack *api.StackStatus, s *api.ServiceStatus) string {
 		stack.Reason == s.Reason || stack.Reason == phrase.Text(phrase.StepFailed(s.Name, phrase.Quote(s.Reason))) {
 		return ""
 	}
-	return s.Reason
+	return rollout.Readable(s.Reason)
 }
 
 // namesAre returns the start of a sentence about one or more services.

@@ -5,10 +5,13 @@ package webhook
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -84,8 +87,23 @@ type body struct {
 	Source *api.Source `json:"source,omitempty"`
 }
 
+var markdown = lazyregexp.New("[][()<>*_~|`\\\\]")
+
+// sourceEscapes keeps a commit's subject from being rendered as Markdown. Slack would show backslashes, so its format
+// only breaks the links that Mattermost would render.
+var sourceEscapes = map[string]func(string) string{
+	api.FormatDiscord: func(text string) string { return markdown.ReplaceAllString(text, `\$0`) },
+	api.FormatSlack:   func(text string) string { return strings.ReplaceAll(text, "](", "]\u200b(") },
+}
+
 // Body returns the request's content for an event.
 func Body(format, template, cluster string, e *api.Event) []byte {
+	if escape := sourceEscapes[format]; escape != nil && e.Source != nil {
+		e = proto.CloneOf(e)
+		for _, s := range append(slices.Collect(maps.Values(e.Source.Services)), e.Source) {
+			s.Subject, s.Message = escape(s.Subject), escape(s.Message)
+		}
+	}
 	text := Fill(template, cluster, e)
 	var content any
 	switch format {

@@ -64,6 +64,13 @@ func TestSourceNotifiesNobody(t *testing.T) {
 		string(webhook.Body(api.FormatSlack, "", "", e)))
 }
 
+func TestSourceIsNoMarkdown(t *testing.T) {
+	e := &api.Event{Source: &api.Source{Message: `*\`, Services: map[string]*api.Source{"a": {Subject: "[x](u)"}}}}
+	assert.Contains(t, string(webhook.Body(api.FormatDiscord, "", "", e)), `[a: (\\[x\\]\\(u\\)); \"\\*\\\\\"]`)
+	assert.NotContains(t, string(webhook.Body(api.FormatSlack, "", "", e)), "](")
+	assert.Contains(t, string(webhook.Body(api.FormatJSON, "", "", e)), "([x](u))")
+}
+
 func TestUnsavedMessageIsAnErrorWithoutTheToken(t *testing.T) {
 	for _, c := range chats[1:] { // the double of Slack saves everything
 		t.Run(c.name, func(t *testing.T) {
