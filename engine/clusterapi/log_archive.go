@@ -92,11 +92,11 @@ func logsQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
 	return q
 }
 
-// listLogs asks all nodes, or the one with the id on, which of a request's tasks they have logs of. It also returns a
-// warning if some didn't answer, unless the request is for the newest lines, which the current tasks have.
+// listLogs asks all nodes, or the one with the id on, which of a request's tasks they have logs of. It also says
+// which didn't answer, unless the request is for the newest lines, which the current tasks have.
 func (s *Server) listLogs(
 	ctx context.Context, v state.View, m *api.LogsRequest, on string,
-) (all []loggedTask, warning string) {
+) (all []loggedTask, unanswered string) {
 	q := logsQuery(v, m)
 	if q == nil {
 		return nil, ""
@@ -123,7 +123,7 @@ func (s *Server) listLogs(
 	if len(silent) > 1 {
 		who += fmt.Sprintf(" and %d more", len(silent)-1)
 	}
-	return all, who + " didn't answer: the logs of removed tasks may be incomplete"
+	return all, who + " didn't answer"
 }
 
 // removedTasks returns the listed tasks that a request selects and that the state no longer has. A task's name stands

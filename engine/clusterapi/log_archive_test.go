@@ -92,8 +92,12 @@ func TestLogsOfRemovedTasks(t *testing.T) {
 		{&api.LogsRequest{Stack: "many", Service: "x", Run: 1, Tail: 1, Follow: true, Filter: &api.LogFilter{}},
 			"", searched + strings.Repeat(" 1", 100), 3, 1},
 		{&api.LogsRequest{Task: live.Id, Tail: -1}, "", "0", 0, 1},
-		{&api.LogsRequest{Task: "s/web.3#1", Tail: -1}, "a", warning + " not_found", 3, 0},
-		{&api.LogsRequest{Task: "gone/web.1#1", Stack: "s", Tail: -1}, "", "not_found", 0, 0},
+		{&api.LogsRequest{Task: "s/web.3#1", Tail: -1}, "a",
+			`not_found: cannot find a log of "s/web.3#1": node a didn't answer, and may have it`, 3, 0},
+		{&api.LogsRequest{Stack: "s", Service: "web.9", Tail: -1}, "",
+			"not_found: there is no slot \"s/web.9\"; `orch ps s/web` lists them", 3, 0},
+		{&api.LogsRequest{Task: "gone/web.1#1", Stack: "s", Tail: -1}, "",
+			"not_found: there is no task \"gone/web.1#1\"; `orch ps --all` lists them", 0, 0},
 	} {
 		nodes := &archives{tasks: tasks, silent: row.silent}
 		d.Nodes, d.LogSource = nodes, nodes
@@ -109,7 +113,7 @@ func TestLogsOfRemovedTasks(t *testing.T) {
 			}
 		}
 		if s.Err() != nil {
-			got = append(got, connect.CodeOf(s.Err()).String())
+			got = append(got, s.Err().Error())
 		}
 		require.NoError(t, s.Close())
 		require.Equal(t, []any{row.want, row.queries, row.streams},

@@ -50,13 +50,24 @@ func (s *Server) Logs(
 		v = s.Store.View() // the nodes may have listed tasks that are newer than the first view
 	}
 	removed, unsearched := limitSearch(m, removedTasks(v, m, listed))
+	var missing error
+	if len(removed) == 0 {
+		missing = checkLogSubject(v, m)
+	}
+	if unasked != "" {
+		if connect.CodeOf(missing) == connect.CodeNotFound && (m.Task != "" || namesSlot(m)) {
+			return connect.NewError(connect.CodeNotFound,
+				fmt.Errorf("cannot find a log of %q: %s, and may have it", logSubject(m), unasked))
+		}
+		unasked += ": the logs of removed tasks may be incomplete"
+	}
 	if warning := strings.Trim(unasked+"; "+unsearched, "; "); warning != "" {
 		if err := out.Send(&api.LogBatch{Error: warning}); err != nil {
 			return err
 		}
 	}
-	if err := checkLogSubject(v, m); err != nil && len(removed) == 0 {
-		return err
+	if missing != nil {
+		return missing
 	}
 	f.read(removed, false, m.Tail)
 	f.past = namesSlot(m)
@@ -87,7 +98,12 @@ func checkLogSubject(v state.View, m *api.LogsRequest) error {
 	case v.Stack(m.Stack) == nil:
 		return notFound(v, "stack", m.Stack)
 	case m.Service != "" && v.Service(id) == nil && v.Slot(id) == nil:
-		return notFound(v, "service", id)
+		service, _, _ := strings.Cut(id, ".")
+		if v.Service(service) == nil {
+			return notFound(v, "service", service)
+		}
+		return connect.NewError(connect.CodeNotFound,
+			fmt.Errorf("there is no slot %q; `orch ps %s` lists them", id, service))
 	}
 	return nil
 }

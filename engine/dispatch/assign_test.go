@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
@@ -143,4 +144,23 @@ func TestSecretsInTexts(t *testing.T) {
 func assigned(v state.View, open Opener) *api.Assignments {
 	known := sentTasks{}
 	return known.update(assigner{v, open, slog.New(slog.DiscardHandler)}, "a", known.all(v, "a"))
+}
+
+// A follower of logs may see a new task before the dispatcher's next round does.
+func TestALogRequestFollowsItsAssignment(t *testing.T) {
+	w := simtest.New()
+	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
+	_, err := w.Apply(&api.StackSpec{Name: "s", Services: []*api.ServiceSpec{
+		{Name: "web", Mode: "replicated", Replicas: 1, Task: &api.TaskSpec{Runtime: "docker", Image: "v1"}},
+	}}, "run")
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Second))
+	s := &session{node: "a"}
+	d := &Dispatcher{Store: nothing{state: w.State}, sessions: map[string]*session{"a": s}}
+	request := &api.EngineMessage{Kind: &api.EngineMessage_Logs{Logs: &api.LogRequest{TaskIds: []string{"s/web.1#1"}}}}
+	d.queue("a", request)
+	known := &delivered{tasks: sentTasks{}}
+	sent := d.messages(s, known)
+	require.Contains(t, known.tasks, "s/web.1#1")
+	require.Same(t, request, sent[1])
 }

@@ -165,6 +165,7 @@ func (d *Dispatcher) queue(node string, m *api.EngineMessage) *session {
 			s.probed = append(s.probed, stack)
 			d.startOver(s)
 		}
+		s.tasks = append(s.tasks, m.GetLogs().GetTaskIds()...) // the node needs their assignments first
 		s.queue = append(s.queue, m)
 		s.news.Set()
 	}

@@ -75,6 +75,16 @@ func SourceText(s *api.Source) string {
 	return others + "; the rest: " + own
 }
 
+// SourceLabel returns the label for the text of sources: "Source", or "Message" if none of them names a commit.
+func SourceLabel(all ...*api.Source) string {
+	for _, s := range all {
+		if s.GetCommit() != "" || len(s.GetServices()) > 0 {
+			return "Source"
+		}
+	}
+	return "Message"
+}
+
 func commitText(s *api.Source) string {
 	text := ShortCommit(s)
 	if s.GetSubject() != "" {
@@ -91,5 +101,5 @@ func EventText(e *api.Event) string {
 	if e.Source == nil {
 		return e.Message
 	}
-	return e.Message + " [" + SourceText(e.Source) + "]"
+	return e.Message + "; " + strings.ToLower(SourceLabel(e.Source)) + ": " + SourceText(e.Source)
 }

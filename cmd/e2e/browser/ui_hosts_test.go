@@ -100,7 +100,7 @@ func TestUIOnHosts(t *testing.T) {
 	p.use("#playbook", `e.value = "stak()"; e.form.requestSubmit()`)
 	p.shows("playbook.star:1:1")
 	p.use("#playbook", fmt.Sprintf("e.value = %q; e.form.requestSubmit()", e2e.Read(t, "testdata/shop.star")))
-	p.shows("wait_signal promote")
+	p.shows("Wait for an operator to promote")
 	p.inspect("what-if")
 	p.open(link)
 	p.shows("this link was used")

@@ -188,7 +188,7 @@ stack("shop", services = [web])`)
 	p.shows("4 of 4")
 
 	p.open(p.url + "/what-if?stack=shop&name=tag&value=v3")
-	p.shows("wait_signal promote")
+	p.shows("Wait for an operator to promote")
 	c.Orch("down")
 }
 

@@ -67,7 +67,7 @@ var sights = map[string]e2e.Sight{
 
 	"orch eval web.star --explain web.replicas": {Shows: `set at web.star:\d+`},
 
-	"orch plan web.star --set image=shop:2": {Shows: `replace web.1 web.2`, Code: 3, First: "orch run -d web.star"},
+	"orch plan web.star --set image=shop:2": {Shows: `Replace web.1 and`, Code: 3, First: "orch run -d web.star"},
 	"orch plan web.star --out shop.plan": {
 		Shows: `shop:2"\] -> `, Code: 3, First: "orch run web.star --set image=shop:2"},
 	"orch run --plan shop.plan":     {Shows: `Converged after`},
@@ -75,6 +75,10 @@ var sights = map[string]e2e.Sight{
 	"orch rollout inspect shop/web": {Shows: `replace web.1 web.2(?s:.*)replace web.3`},
 	`orch rollout promote \| pause \| resume \| abort \| retry shop/web`: {
 		Shows: `doesn.t wait for "promote"`, Code: 1},
+	"orch rollout promote shop/web --full": {Shows: `succeeded`, Code: 1},
+	"orch rollback shop --now": {
+		Shows: `which repeats release`, First: "orch run -y web.star --set image=shop:3"},
+
 	"orch stack releases shop":       {Shows: `succeeded`},
 	"orch stack rollback shop [N]":   {Shows: `which repeats release`},
 	"orch service rollback shop/web": {Shows: `Converged after`},

@@ -206,7 +206,7 @@ stack("naps", services = [service("nap", runtime = "process", command = ["tail",
 	if err := e2e.On(t, set.Hosts[1], "rm", "/usr/local/bin/orch").Run(); err != nil {
 		t.Fatal(err)
 	}
-	e2e.Says(t, o.run(0, "bootstrap", "-F", o.ssh, inventory), "1 hosts changed")
+	e2e.Says(t, o.run(0, "bootstrap", "-F", o.ssh, inventory), "1 host changed")
 	e2e.Says(t, o.run(0, "bootstrap", "-F", o.ssh, inventory), "Nothing to do")
 
 	// Upgrade engine by engine.

@@ -40,7 +40,7 @@ func TestBootstrapResetAndItsData(t *testing.T) {
 	docker("create", "--name", "guest", "-v", own+":/data", e2e.Image)
 	e2e.Says(t, bootstrap(2, "--reset", "--delete-data"), "volume is in use", "--reset --delete-data hosts.failed.txt")
 	docker("rm", "guest")
-	e2e.Says(t, bootstrap(0, "--reset", "--delete-data"), "1 hosts reset")
+	e2e.Says(t, bootstrap(0, "--reset", "--delete-data"), "1 host reset")
 	if left := docker("volume", "ls", "-q"); left != "plain\ntheirs\n" {
 		t.Errorf("the volumes are %q", left)
 	}

@@ -28,7 +28,7 @@ func TestUpgradeTakesOver(t *testing.T) {
 	o.run(0, "bootstrap", "-F", o.ssh, inventory)
 	upgrade := func(binary string) {
 		t.Helper()
-		e2e.Says(t, o.run(0, "upgrade", "-F", o.ssh, "--binary-"+runtime.GOARCH, binary, inventory), "1 hosts changed")
+		e2e.Says(t, o.run(0, "upgrade", "-F", o.ssh, "--binary-"+runtime.GOARCH, binary, inventory), "1 host changed")
 		pid := on("cat /var/lib/orch/lock")
 		if running := on(fmt.Sprintf("tail -c 8 /proc/%s/exe", pid)); running != filepath.Base(binary) {
 			t.Errorf("process %s runs %q, want %s", pid, running, filepath.Base(binary))

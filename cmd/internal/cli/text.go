@@ -75,3 +75,15 @@ func digits(s string) int {
 	}
 	return n
 }
+
+// FirstFew lists some names, and counts the rest.
+func FirstFew(names []string) string {
+	const shown = 3
+	switch n := len(names); {
+	case n > shown+1:
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), n-shown)
+	case n > 1:
+		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	}
+	return strings.Join(names, "")
+}

@@ -49,9 +49,9 @@ func (p *clusterStatus) examineStack(s *api.StackStatus, add func(Finding)) {
 		f := stack.finding(cmp.Or(s.Reason, "its newest release failed"), "`orch status "+s.Stack+"`").withLink(stack)
 		if a := status.AftermathOf(s); a != nil {
 			f.Summary, f.Problem = a.Summary(), cmp.Or(a.Reason, f.Problem)
-			f.Advice = "fix the cause and deploy again"
+			f.Advice = "deploy the version that should run" // an operator may have aborted a good one
 			if a.Log != "" {
-				f.Advice = "read `orch logs " + shellwords.Quote(a.Log) + "`, " + f.Advice
+				f.Advice = "read `orch logs " + shellwords.Quote(a.Log) + "`, then " + f.Advice
 			}
 		}
 		if p.hasSucceeded[s.Stack] {

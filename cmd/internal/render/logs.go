@@ -65,6 +65,13 @@ func (o *LogOptions) Print(cmd *cobra.Command, id string) error {
 	if (o.access || o.output == "json") && (o.timestamps || o.noPrefix || o.raw) {
 		return cli.Exit(2, "orch: JSON has the time and the task of each line: leave out -t, --no-prefix and --raw")
 	}
+	if since := o.since.Local().Format(time.DateTime); o.since.After(time.Now()) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "orch: --since %s means %s, which is in the future; "+
+			"give an earlier date, or a duration such as 4h\n", &o.since, since)
+	} else if !o.until.IsZero() && !o.since.Before(o.until.Time) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "orch: no line can match: --since (%s) must be earlier than --until (%s)\n",
+			since, o.until.Local().Format(time.DateTime))
+	}
 	client, err := clients.Connect(cmd.Context())
 	if err != nil {
 		return err

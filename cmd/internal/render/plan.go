@@ -2,6 +2,7 @@ package render
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -9,9 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/spec"
+	"orch/engine/state/phrase"
 	"orch/internal/span"
 )
 
@@ -65,6 +71,26 @@ func PrintPlan(out io.Writer, p *api.Plan) {
 	if lines := downtimes(p); len(lines) > 0 {
 		fmt.Fprintf(out, "\n%s\n", strings.Join(lines, "\n"))
 	}
+}
+
+// AfterFailure returns the plan to print, and a note to print after it, or "". If the newest release was undone, a
+// plan without changes names the release that serves instead.
+func AfterFailure(ctx context.Context, client clients.Cluster, p *api.Plan) (shown *api.Plan, note string, err error) {
+	if len(p.Changes) > 0 || p.BaseRelease < 2 {
+		return p, "", nil
+	}
+	r, err := client.ListServices(ctx, connect.NewRequest(&api.ListServicesRequest{Stack: p.Stack}))
+	if err != nil {
+		return nil, "", err
+	}
+	st := cmp.Or(r.Msg.Stacks...)
+	if st.GetRelease() != p.BaseRelease || !IsRestored(st) {
+		return p, "", nil
+	}
+	shown = proto.CloneOf(p)
+	shown.BaseRelease = st.StableRelease
+	return shown, fmt.Sprintf("\nRelease %d %s. Deploying this playbook clears that failure.\n",
+		st.Release, phrase.Outcome(st.Outcome)), nil
 }
 
 // downtimes returns a sentence for each service that a plan takes down for a while.
@@ -183,16 +209,17 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 	fmt.Fprintf(out, "%s, if all goes well (at least %s):\n", by, span.Format(r.Takes.AsDuration()))
 	var lines []string
 	for _, op := range r.Ops {
-		text := OpText(op)
+		text, note := OpWords(op, false)
+		if note != "" && op.Kind != api.OpEvent { // an event's note is the playbook's text
+			note = strings.ToLower(note[:1]) + note[1:]
+		}
+		text = withReason(shortLine(text), shortLine(note))
 		switch {
 		case op.Kind == api.OpBegin, op.Kind == api.OpSucceed && r.Outcome == api.OutcomeSucceeded:
 			continue
 		case op.Kind == api.OpWaitHealthy && len(lines) > 0:
-			if d := op.Duration.AsDuration(); d > 0 {
-				lines[len(lines)-1] += fmt.Sprintf(", healthy for %s", span.Format(d))
-				if op.During != "" {
-					lines[len(lines)-1] += " during " + op.During
-				}
+			if op.Duration.AsDuration() > 0 {
+				lines[len(lines)-1] += HealthClause(op)
 			}
 			continue
 		case !op.Ok && op.Reason != "" && op.Kind != api.OpFail:

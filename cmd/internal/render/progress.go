@@ -151,6 +151,13 @@ func stateText(s *api.ServiceStatus) string {
 		return api.ServiceWaiting // a run counts as running before its task has started
 	case !isJob && s.Want > 0 && s.Updated == s.Want && s.State == api.ServiceStarting:
 		return "finishing" // only old tasks have yet to stop
+	case !IsOperatorRollback(s.Rollout):
+	case s.State == api.ServiceUpdating:
+		return api.ServiceRollingBack
+	case s.State == api.ServiceRollingBack:
+		return "undoing the rollback"
+	case s.State == api.OutcomeRolledBack:
+		return "rollback undone"
 	}
 	return inWords(s.State)
 }

@@ -62,7 +62,7 @@ func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string)
 			l.line = fmt.Sprintf("%s: restarting: %s (repeats are not shown)", svc.Name, term.Line(svc.LastFailure))
 			lines = append(lines, l.line)
 		}
-		if line := l.next(svc, why(s, svc), final, p.crashed, now); line != "" {
+		if line := l.next(s, svc, final, p.crashed, now); line != "" {
 			lines = append(lines, line)
 		}
 	}
@@ -71,7 +71,8 @@ func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string)
 
 // next returns the line to print about a service, or "". final is set if no change may be held back. once is set if
 // lines must not repeat: those of a service that waits for one in a crash loop would.
-func (l *serviceLines) next(svc *api.ServiceStatus, why string, final, once bool, now time.Time) string {
+func (l *serviceLines) next(s *api.StackStatus, svc *api.ServiceStatus, final, once bool, now time.Time) string {
+	why := why(s, svc)
 	state := fmt.Sprintf("%s: %s %s", svc.Name, stateText(svc), ready(svc))
 	line := withReason(state, why)
 	if svc.Ready == 0 && strings.HasPrefix(why, stateText(svc)+" ") { // don't say the state twice
@@ -88,6 +89,9 @@ func (l *serviceLines) next(svc *api.ServiceStatus, why string, final, once bool
 	case svc.Mode == api.ModeJob && svc.State == api.ServiceWaiting && svc.Ready == svc.Want && why == "":
 		return "" // its run is about to end, or the next one to start
 	case final:
+	case svc.State == api.OutcomeRolledBack && s.Phase == api.PhaseForward && s.Outcome == "" &&
+		now.Sub(l.since) < reasonInterval:
+		return "" // the release is likely to turn around, and the line about that comes first
 	case once && l.seen[l.gist], state == l.state && now.Sub(l.at) < reasonInterval:
 		return ""
 	case l.crashed && (isAttempt || l.seen[state]):

@@ -33,6 +33,10 @@ func RolloutState(r *api.Rollout) string {
 	return "in progress"
 }
 
+// IsOperatorRollback reports whether a rollout leads to an earlier version, without the strategy. A kept one has no
+// strategy either, but returns to the new version. r may be nil.
+func IsOperatorRollback(r *api.Rollout) bool { return r.GetPlain() && !r.Kept }
+
 // StrategyName returns the name of a rollout's strategy, without the file that defines it.
 func StrategyName(r *api.Rollout) string {
 	if r.Plain {
@@ -71,7 +75,7 @@ func NewestRollout(cmd *cobra.Command, client clients.Cluster, service string) (
 	return stream.Msg(), nil
 }
 
-// maxOpText is the length at which OpText cuts.
+// maxOpText is the length at which shortLine cuts.
 const maxOpText = 72
 
 // OpText returns a short line that describes an op.
@@ -80,6 +84,10 @@ func OpText(op *api.Op) string {
 	if op.Kind == api.OpFail {
 		text = strings.TrimSuffix("fail "+op.Policy, " ")
 	}
+	return shortLine(text)
+}
+
+func shortLine(text string) string {
 	if runes := []rune(term.Line(text)); len(runes) > maxOpText {
 		return string(runes[:maxOpText-1]) + "…"
 	}

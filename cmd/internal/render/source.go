@@ -2,11 +2,17 @@ package render
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -15,8 +21,33 @@ import (
 // PrintSource prints which code a release is, if that is known.
 func PrintSource(out io.Writer, s *api.Source) {
 	if s != nil {
-		fmt.Fprintln(out, "Source: "+term.Line(spec.SourceText(s)))
+		fmt.Fprintln(out, spec.SourceLabel(s)+": "+term.Line(spec.SourceText(s)))
 	}
+}
+
+// RunningSource returns the code that a stack runs or is being updated to. It returns nil if that is unknown, and
+// while the stack is stopped or a failed release is being rolled back.
+func RunningSource(ctx context.Context, client clients.Cluster, st *api.StackStatus) (*api.Source, error) {
+	if st.Stopped || st.Removed || st.Phase == api.PhaseRollback && st.Outcome == "" {
+		return nil, nil
+	}
+	r, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: st.Stack}))
+	if err != nil {
+		return nil, err
+	}
+	byRelease := map[uint64]*api.Source{}
+	for _, release := range r.Msg.Releases {
+		byRelease[release.Number] = release.Source
+	}
+	source := proto.CloneOf(byRelease[cmp.Or(st.StableRelease, st.Release)])
+	for _, svc := range st.Services {
+		own := spec.ServiceSource(byRelease[svc.Release], svc.Name)
+		if slices.Contains(st.Ahead, svc.Name) && !proto.Equal(own, spec.ServiceSource(source, svc.Name)) {
+			source = cmp.Or(source, &api.Source{})
+			proto.Merge(source, &api.Source{Services: map[string]*api.Source{svc.Name: cmp.Or(own, &api.Source{})}})
+		}
+	}
+	return source, nil
 }
 
 // SourceChange describes the step from one source to another, or returns "" if both are unknown.
@@ -45,11 +76,12 @@ func CommitCell(s *api.Source) string {
 
 // sourceLines returns the code that a stack runs, and the code that a plan would deploy instead.
 func sourceLines(p *api.Plan, indent string) (lines []string) {
+	label := strings.ToLower(spec.SourceLabel(p.BaseSource, p.Source)) + ": "
 	if p.BaseSource != nil {
-		lines = append(lines, indent+"Current source: "+term.Line(spec.SourceText(p.BaseSource)))
+		lines = append(lines, indent+"Current "+label+term.Line(spec.SourceText(p.BaseSource)))
 	}
 	if p.Source != nil && len(p.Changes) > 0 {
-		lines = append(lines, indent+"Planned source: "+term.Line(spec.SourceText(p.Source)))
+		lines = append(lines, indent+"Planned "+label+term.Line(spec.SourceText(p.Source)))
 	}
 	return lines
 }

@@ -44,6 +44,15 @@ func StackState(s *api.StackStatus) (state, why string) {
 	return "converging", why
 }
 
+// IsRestored reports whether the newest release of a stack was undone, so that its services run the stable one.
+func IsRestored(st *api.StackStatus) bool {
+	isUndone := func(svc *api.ServiceStatus) bool {
+		return svc.State == api.OutcomeRolledBack && IsOperatorRollback(svc.Rollout)
+	}
+	return st.StableRelease > 0 && len(st.Ahead) == 0 && (st.Outcome == api.OutcomeRolledBack ||
+		st.Outcome == api.OutcomeFailed && slices.ContainsFunc(st.Services, isUndone))
+}
+
 // AftermathLines returns the lines that follow the reason of a failed release: which log to read, and what serves.
 func AftermathLines(a *status.Aftermath) (lines []string) {
 	if a.Log != "" {

@@ -145,7 +145,7 @@ func failureText(s *api.StackStatus, head string) string {
 		case svc.Converged:
 		case s.Outcome != api.OutcomeRolledBack:
 			state := stateText(svc)
-			if svc.Since != nil {
+			if svc.Since != nil && svc.State != api.OutcomeRolledBack {
 				state += " for " + cli.Ago(svc.Since)
 			}
 			line := fmt.Sprintf("  %s: %s, %d of %d ready", svc.Name, state, svc.Ready, svc.Want)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 )
@@ -63,4 +64,38 @@ func TestAWatchedRolloutEndsWithItsOutcome(t *testing.T) {
 	(&rolloutProgress{out: &out}).print(s)
 	require.Regexp(t, "rolled_back: aborted\n$", out.String())
 	require.NotContains(t, rolloutTitle(s), "strategy")
+}
+
+func TestAnOperatorsRollbackIsCalledThat(t *testing.T) {
+	svc := &api.ServiceStatus{Name: "web", Want: 2, Ready: 2, Rollout: &api.Rollout{Plain: true}}
+	s := &api.StackStatus{Release: 9, Services: []*api.ServiceStatus{svc}}
+	for state, want := range map[string]string{
+		api.ServiceUpdating:    "web: rolling back (0 of 2 replaced)",
+		api.ServiceRollingBack: "web: undoing the rollback 2/2",
+	} {
+		svc.State = state
+		require.Equal(t, []string{want}, new(progressLines).next(s, time.Time{}))
+	}
+	svc.State, svc.Reason, svc.Since = api.OutcomeRolledBack, "it broke", timestamppb.Now()
+	s.Outcome, s.Reason = api.OutcomeFailed, "web could not be rolled back: it broke"
+	require.Equal(t, "\n  release 9 failed: "+s.Reason+"\n  web: rollback undone, 2 of 2 ready", failureText(s, ""))
+}
+
+func TestARollbackIsAnnouncedBeforeItsResult(t *testing.T) {
+	for phase, want := range map[string][]string{
+		api.PhaseRollback: {"Rolling back release 4: why", "web: rolled back 0/1"},
+		api.PhaseForward:  {"web: rolled back 0/1"}, // the release continues
+	} {
+		s, p := &api.StackStatus{Release: 4, Phase: api.PhaseForward}, &transcript{}
+		s.Services = append(s.Services, web(api.OutcomeRolledBack, "", ""))
+		require.Empty(t, p.next(s, p.now))
+		s.Phase, s.Reason = phase, "why"
+		require.Equal(t, want, p.next(s, p.now.Add(reasonInterval)))
+	}
+}
+
+func TestAMessageAloneIsNotASource(t *testing.T) {
+	var out strings.Builder
+	PrintSource(&out, &api.Source{Message: "one"})
+	require.Equal(t, "Message: \"one\"\n", out.String())
 }

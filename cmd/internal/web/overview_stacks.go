@@ -91,6 +91,8 @@ func (s *snapshot) stackCard(st *api.StackStatus) stackCard {
 }
 
 func imageWithoutRegistry(image string) string {
-	image = spec.ShortImage(image)
+	if image = spec.ShortImage(image); strings.HasPrefix(image, "build:") {
+		return image
+	}
 	return image[strings.LastIndex(image, "/")+1:]
 }

@@ -45,7 +45,11 @@ func (s *session) rollout(id string) content {
 			gaps = chartGaps(usage.response, load.NodesWithoutTraffic(usage.response))
 		}
 		head := rolloutHeading(r, state.badge)
-		back, noRollback := rollback.button(ctx, s.client, snap, id)
+		var back []offered
+		var noRollback *tree.Element
+		if r.Outcome != api.OutcomeRolledBack { // or the button would undo an earlier rollout than this page's
+			back, noRollback = rollback.button(ctx, s.client, snap, id)
+		}
 		head.Buttons = append(head.Buttons, back...)
 		return pageOf(
 			head.element(), rolloutBanner(snap, status, state).element("state"), noRollback,

@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 
+	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/state"
 )
@@ -55,7 +56,7 @@ func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
 			fmt.Sprintf("Release %d fails, which can roll back its other services too.", r.Rollout.Release),
 		}
 		b.Title = "Return to " + names.old
-		if isOperatorRollback(r.Rollout) {
+		if render.IsOperatorRollback(r.Rollout) {
 			b.Ask.Confirm, b.Ask.Text = "Abort the rollback", []string{"The service then runs " + names.old + "."}
 		}
 	default:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -21,10 +22,10 @@ func versionNamesOf(r *api.Rollout) versionNames {
 	if from != to && from != "" && to != "" {
 		return versionNames{from, to, true}
 	}
-	if isOperatorRollback(r) && r.FromVersion == r.ToVersion { // it has taken over from a rollout
+	if render.IsOperatorRollback(r) && r.FromVersion == r.ToVersion { // it has taken over from a rollout
 		return versionNames{old: "the earlier version", new: "the earlier version"}
 	}
-	if isOperatorRollback(r) {
+	if render.IsOperatorRollback(r) {
 		return versionNames{old: "the outgoing version", new: "the earlier version"}
 	}
 	return versionNames{old: "the previous version", new: fmt.Sprintf("release %d", r.Release)}
@@ -34,7 +35,7 @@ func versionNamesOf(r *api.Rollout) versionNames {
 type rolloutTerms struct{ Noun, Old, New string }
 
 func termsOf(r *api.Rollout) rolloutTerms {
-	if isOperatorRollback(r) {
+	if render.IsOperatorRollback(r) {
 		return rolloutTerms{"rollback", "outgoing", "restored"}
 	}
 	return rolloutTerms{"rollout", "old", "new"}
@@ -55,7 +56,7 @@ func rolloutChange(r *api.Rollout) string {
 	case len(paths) == 1 && paths[0] == "generation":
 		return fmt.Sprintf("Release %d restarts the tasks", r.Release)
 	}
-	return fmt.Sprintf("Release %d changes %s", r.Release, firstFew(paths))
+	return fmt.Sprintf("Release %d changes %s", r.Release, cli.FirstFew(paths))
 }
 
 // taskChanges returns how the tasks of the two versions differ.
@@ -81,5 +82,5 @@ func serviceImage(svc *api.ServiceStatus, short func(image string) string) strin
 	if r.Phase == api.PhaseRollback {
 		from, to = to, from
 	}
-	return from + " → " + strings.TrimPrefix(to, from[:strings.LastIndex(from, ":")+1])
+	return from + " → " + strings.TrimPrefix(to, from[:strings.LastIndexAny(from, ":@")+1])
 }

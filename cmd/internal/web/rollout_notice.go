@@ -5,6 +5,7 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
+	"orch/engine/spec"
 )
 
 // rolloutNotice returns a notice about a service's rollout if that is in progress or needs a person, or else none.
@@ -25,7 +26,7 @@ func (s *session) rolloutNotice(ctx context.Context, snap *snapshot, serviceID s
 		n.Title.Text = serviceID + ": " + st.headline
 		n.Text = []string{rolloutChange(r.Rollout) + ". " + st.details[0]}
 		if change := render.SourceChange(r.FromSource, r.ToSource, "→"); change != "" {
-			n.Text = append(n.Text, "Source: "+change)
+			n.Text = append(n.Text, spec.SourceLabel(r.FromSource, r.ToSource)+": "+change)
 		}
 	}
 	return n

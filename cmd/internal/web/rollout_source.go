@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -49,7 +50,7 @@ func (s *strategySource) element(
 ) *tree.Element {
 	steps = slices.DeleteFunc(slices.Clone(steps), func(s rolloutStep) bool { return s.origin == "" })
 	i := focalStep(steps)
-	if i < 0 || isOperatorRollback(r) {
+	if i < 0 || render.IsOperatorRollback(r) {
 		return nil
 	}
 	if s.rollout != r.Id || s.err != nil && connect.CodeOf(s.err) != connect.CodeNotFound {

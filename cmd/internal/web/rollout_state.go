@@ -27,12 +27,12 @@ func rolloutStateOf(status *api.RolloutStatus) rolloutState {
 	case "":
 		return openRolloutState(status)
 	case api.OutcomeSucceeded:
-		if isOperatorRollback(r) {
+		if render.IsOperatorRollback(r) {
 			return rolloutState{b, "Rolled back to " + names.new, []string{asSentence(r.Reason)}}
 		}
 		return rolloutState{b, "Rolled out " + names.new, []string{asSentence(r.Reason)}}
 	case api.OutcomeRolledBack:
-		if isOperatorRollback(r) {
+		if render.IsOperatorRollback(r) {
 			return rolloutState{badge{"undone", warn}, "The rollback was undone, so the service runs " + names.old,
 				[]string{asSentence(r.Reason)}}
 		}
@@ -58,13 +58,13 @@ func openRolloutState(status *api.RolloutStatus) rolloutState {
 		waits = "It continues at " + render.ClockTime(op.Deadline) + "."
 	}
 	switch {
-	case r.Phase == api.PhaseRollback && isOperatorRollback(r):
+	case r.Phase == api.PhaseRollback && render.IsOperatorRollback(r):
 		return rolloutState{badge{"undoing", warn}, "Undoing the rollback, and returning to " + names.old,
 			[]string{asSentence(r.Reason), waits}}
 	case r.Phase == api.PhaseRollback:
 		return rolloutState{badgeOf(api.ServiceRollingBack), "Rolling back to " + names.old,
 			[]string{asSentence(r.Reason), waits}}
-	case isOperatorRollback(r):
+	case render.IsOperatorRollback(r):
 		return rolloutState{badgeOf(api.ServiceRollingBack), "Rolling back to " + names.new, []string{waits}}
 	case !rolloutAwaitsSignal(r):
 		return rolloutState{badge{render.RolloutState(r), busy}, "Rolling out " + names.new, []string{waits}}
@@ -87,10 +87,6 @@ func lastOp(r *api.Rollout) *api.Op {
 	}
 	return r.Journal[len(r.Journal)-1]
 }
-
-// isOperatorRollback reports whether a rollout leads to an earlier version, without the strategy. A kept one has no
-// strategy either, but returns to the new version. r may be nil.
-func isOperatorRollback(r *api.Rollout) bool { return r.GetPlain() && !r.Kept }
 
 // rolloutIsOpen reports whether a rollout is in progress, or can be continued.
 func rolloutIsOpen(r *api.Rollout) bool { return r != nil && (r.Outcome == "" || state.Halted(r)) }

@@ -324,6 +324,16 @@ func TestRollBackIsOfferedDuringARollout(t *testing.T) {
 			p.has(p.openWith(c, address)(), "Roll shop/web back to its version in release 1?")
 		}
 	}
+	r.Outcome = api.OutcomeRolledBack
+	p.has(p.openWith(c, "/rollout/shop/web")(), "!Roll shop/web back")
+}
+
+func TestBuildsAreNotShortenedLikeTags(t *testing.T) {
+	r := newRolloutCluster(t).status.Rollout
+	r.From.Task.Image, r.To.Task.Image = "build:apps/web@2ca", "build:apps/web@ee9"
+	if got := serviceImage(&api.ServiceStatus{Rollout: r}, imageWithoutRegistry); got != "build:apps/web@2ca → ee9" {
+		t.Error(got)
+	}
 }
 
 func TestRolloutSuccessDoesNotHideABrokenService(t *testing.T) {

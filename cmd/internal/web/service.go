@@ -28,6 +28,7 @@ func (s *session) service(id string, q url.Values) content {
 	var scaling serviceScaling
 	var details serviceDetails
 	var rollback serviceRollback
+	var source runningSource
 	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
 		svc := snap.service(id)
 		switch {
@@ -51,6 +52,15 @@ func (s *session) service(id string, q url.Values) content {
 		head.Buttons = append(head.Buttons, back...)
 		problem := serviceProblem(svc, head.State, explanation.response, rollout.Tone != "")
 		stack, _ := spec.SplitServiceID(id)
+		if !rolloutIsOpen(svc.Rollout) { // otherwise its notice has both sources
+			label := "Source"
+			code := source.cell(ctx, s.client, snap.stack(stack), func(all *api.Source) string {
+				own := spec.ServiceSource(all, svc.Name)
+				label = spec.SourceLabel(own)
+				return spec.SourceText(own)
+			})
+			head.Facts = append(head.Facts, fact{label, code})
+		}
 		if st := snap.stack(stack); hasRecovered(svc) && svc.Warning == "" && svc.Rollout.GetRelease() == st.Release {
 			problem = cmp.Or(stackFailure(st).element("problem"), problem)
 		}
@@ -117,7 +127,7 @@ func serviceImageFacts(svc *api.ServiceStatus, tasks []*api.Task, imageByTask ma
 	for _, image := range others {
 		add("Image", image)
 	}
-	if svc.Rollout != nil && (isOperatorRollback(svc.Rollout) || svc.Version == svc.Rollout.FromVersion) {
+	if svc.Rollout != nil && (render.IsOperatorRollback(svc.Rollout) || svc.Version == svc.Rollout.FromVersion) {
 		add("Restored image", own)
 	} else {
 		add("New image", own)

@@ -102,7 +102,7 @@ func stackServices(snap *snapshot, st *api.StackStatus) *tree.Element {
 		}
 		if r := svc.Rollout; r != nil && r.Outcome == "" && r.FromVersion != "" && svc.State == api.ServiceUpdating {
 			image.Note = fmt.Sprintf("rolling out: %d of %d updated", svc.Updated, svc.Want)
-			if isOperatorRollback(r) {
+			if render.IsOperatorRollback(r) {
 				image.Note = fmt.Sprintf("%d of %d rolled back", svc.Updated, svc.Want)
 			}
 		}

@@ -41,14 +41,9 @@ func failedLogButton(st *api.StackStatus) []offered {
 	return linkButton("Show the log", pathOf(kind, id))
 }
 
-// isRestored reports whether the newest release of a stack was rolled back in full, so that its stable one runs.
-func isRestored(st *api.StackStatus) bool {
-	return st.Outcome == api.OutcomeRolledBack && st.StableRelease > 0 && len(st.Ahead) == 0
-}
-
 // servingRelease returns the release that a stack runs, or is on its way to.
 func servingRelease(st *api.StackStatus) uint64 {
-	if isRestored(st) {
+	if render.IsRestored(st) {
 		return st.StableRelease
 	}
 	return st.Release

@@ -48,7 +48,7 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, sna
 	for i, release := range r.Releases {
 		item := releaseItem{
 			Release: release, State: badgeOf(render.ReleaseState(release)), When: dayAndMinute(release.CreatedAt),
-			IsNewest: i == 0, Code: spec.SourceText(release.Source),
+			IsNewest: i == 0, Code: spec.SourceText(release.Source), CodeLabel: spec.SourceLabel(release.Source),
 		}
 		if i == 0 {
 			c.newest, item.IsExplained = release.Spec, stackFailure(st).Tone != "" && release.Reason == st.Reason
@@ -69,11 +69,30 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, sna
 	c.list, c.version, c.at = card{Title: "Releases"}.element("releases", items...), version, snap.at
 }
 
+// runningSource caches the code that a stack runs.
+type runningSource struct{ recent[api.Source] }
+
+// cell returns the source as text describes it, or says that it is unavailable.
+func (r *runningSource) cell(
+	ctx context.Context, c clients.Cluster, st *api.StackStatus, text func(*api.Source) string,
+) cell {
+	key := fmt.Sprintln(st.Release, st.Outcome, st.Phase, st.Stopped, st.Ahead)
+	r.refresh(ctx, key, releasesEvery, func(ctx context.Context) (*connect.Response[api.Source], error) {
+		source, err := render.RunningSource(ctx, c, st)
+		return connect.NewResponse(source), err
+	})
+	if r.err != nil {
+		return cell{Text: "unavailable"}
+	}
+	return cell{Text: text(r.response), IsCode: true}
+}
+
 type releaseItem struct {
 	*api.Release
 	State       badge
 	When        string
 	Code        string
+	CodeLabel   string
 	IsNewest    bool
 	IsExplained bool   // the top of the page has its reason
 	Previous    uint64 // the release that Changes compares it with; 0: none is kept

@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
@@ -15,7 +16,8 @@ import (
 )
 
 // rollbackButton returns the button that deploys release r again. Its question shows the cluster's preview, or if
-// there is none, how r differs from the newest release. It returns none if the operator lacks a grant for r.
+// there is none, how r differs from the newest release. It returns none if the operator lacks a grant for r, or if
+// r is what runs.
 func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus, newest, r *api.Release) []button {
 	origin := strings.TrimSuffix(r.Cause+" by "+r.By, " by ")
 	text := []string{fmt.Sprintf("Release %d (%s) is deployed again as a new release, with the parameters and "+
@@ -29,7 +31,8 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 	}
 	dryRun := &api.RollbackStackRequest{Stack: r.Stack, Release: r.Number, Confirm: true}
 	preview, err := answer(c.RollbackStack(ctx, connect.NewRequest(dryRun)))
-	if connect.CodeOf(err) == connect.CodePermissionDenied {
+	isServing := render.IsRestored(st) && r.Number == st.StableRelease && len(preview.GetChanges()) == 0
+	if isServing || connect.CodeOf(err) == connect.CodePermissionDenied {
 		return nil
 	}
 	if err != nil {
@@ -51,7 +54,7 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 func describePreview(preview *api.ApplyResponse) []string {
 	text := describeRollback(preview.Changes)
 	if preview.Source != nil {
-		text = append([]string{"Source: " + spec.SourceText(preview.Source)}, text...)
+		text = append([]string{spec.SourceLabel(preview.Source) + ": " + spec.SourceText(preview.Source)}, text...)
 	}
 	if preview.Pace != "" { // older engines run the strategy
 		text = append(text, "The rollback skips the strategy, and takes over from a rollout that is in progress.")
@@ -83,7 +86,7 @@ func describeRollback(changes []*api.Change) []string {
 				old, new := cmp.Or(f.Old, "unset"), cmp.Or(f.New, "unset")
 				fields = append(fields, fmt.Sprintf("%s from %s to %s", f.Path, old, new))
 			}
-			text = append(text, strings.TrimSuffix("Changes "+name+": "+firstFew(fields), ": ")+".")
+			text = append(text, strings.TrimSuffix("Changes "+name+": "+cli.FirstFew(fields), ": ")+".")
 		}
 	}
 	if len(removed) == 0 {

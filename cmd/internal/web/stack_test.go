@@ -260,3 +260,37 @@ func TestStacksHaveASection(t *testing.T) {
 	p.snap.stacks = nil
 	p.has(p.open("/stacks")(), "Deploy your first stack")
 }
+
+type serviceWithReleases struct {
+	*serviceCluster
+	stack *stackCluster
+}
+
+func (c serviceWithReleases) ListReleases(
+	ctx context.Context, r *connect.Request[api.ListReleasesRequest],
+) (*connect.Response[api.ListReleasesResponse], error) {
+	return c.stack.ListReleases(ctx, r)
+}
+
+func TestPagesNameWhatServesAfterAFailure(t *testing.T) {
+	for _, outcome := range []string{api.OutcomeRolledBack, api.OutcomeFailed} {
+		p := newStackPage(t)
+		for n := uint64(3); n > 0; n-- {
+			r := stackRelease(n, "shop:1")
+			r.Source = &api.Source{Commit: fmt.Sprint("commit", n), Subject: evil}
+			p.client.releases = append(p.client.releases, r)
+		}
+		st, service := p.snap.stacks[0], serviceWithReleases{newServiceCluster(1), p.client}
+		st.Release, st.StableRelease, st.Outcome, st.Failed = 3, 2, outcome, true
+		st.Services = []*api.ServiceStatus{{
+			Name: "web", State: api.OutcomeRolledBack, Want: 1, Ready: 1, Release: 3,
+			Rollout: &api.Rollout{Release: 3, Outcome: api.OutcomeRolledBack, Plain: outcome == api.OutcomeFailed},
+		}}
+		p.has(p.open("/stacks")(), `good">running`, ">2<", "commit2", "!commit3")
+		p.has(p.openWith(service, "/service/shop/web")(), "<dt>Source</dt>", "commit2", "!commit3")
+		p.has(p.open("/stack/shop")(), "Roll back to release 1", "!Roll back to release 2")
+		st.Ahead = []string{"web"}
+		p.has(p.openWith(service, "/service/shop/web")(), "commit3", "!commit2")
+		p.has(p.open("/stack/shop")(), "Roll back to release 2")
+	}
+}

@@ -5,20 +5,28 @@ import (
 	"fmt"
 	"net/url"
 
+	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 )
 
 // stacks is the view of all stacks.
 func (s *session) stacks(q url.Values) content {
-	return func(_ context.Context, snap *snapshot) (*tree.Element, error) {
-		t := table{Columns: []string{"Stack", "State", "Release", "Tasks", "URLs"}, Empty: noStacks}
+	var sources map[string]runningSource // of the stacks that were shown last
+	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+		ctx, cancel := context.WithTimeout(ctx, recentTimeout) // for all sources
+		defer cancel()
+		cached := sources
+		sources = map[string]runningSource{}
+		t := table{Columns: []string{"Stack", "State", "Release", "Commit", "Tasks", "URLs"}, Empty: noStacks}
 		all := urgentFirst(snap.stacks, rowsPerPage, func(st *api.StackStatus) tone { return snap.stackBadge(st).Tone })
 		list := pagedTable(t, "page", all, q, func(st *api.StackStatus) row {
-			c := snap.stackCard(st)
+			c, source := snap.stackCard(st), cached[st.Stack]
+			commit := source.cell(ctx, s.client, st, render.CommitCell)
+			sources[st.Stack] = source
 			return row{st.Stack, []cell{
 				{Text: st.Stack, Address: c.Name.Address}, {State: c.State, Note: c.Why}, {Text: fmt.Sprint(c.Release)},
-				{Text: readyTasks(st)}, {Links: c.URLs},
+				commit, {Text: readyTasks(st)}, {Links: c.URLs},
 			}}
 		})
 		return pageOf(heading{Title: "Stacks"}.element(), list), nil

@@ -23,7 +23,7 @@ func (s *snapshot) stackBadge(st *api.StackStatus) badge {
 	if st.Outcome == api.OutcomePaused || st.Outcome == api.OutcomeNeedsOperator {
 		text = st.Outcome
 	}
-	if a := status.AftermathOf(st); a != nil && a.Healthy && isRestored(st) {
+	if a := status.AftermathOf(st); a != nil && a.Healthy && render.IsRestored(st) {
 		text = api.ServiceRunning
 	}
 	if text == api.ServiceRunning && isStackAsleep(st) {
@@ -64,7 +64,7 @@ func (s *snapshot) serviceBadge(stack string, svc *api.ServiceStatus) badge {
 		return b
 	case svc.Ready == 0 && slices.ContainsFunc(s.tasks.GetTasks(), fitsNowhere):
 		return unplaced
-	case svc.State == api.ServiceUpdating && isOperatorRollback(svc.Rollout):
+	case svc.State == api.ServiceUpdating && render.IsOperatorRollback(svc.Rollout):
 		return badgeOf(api.ServiceRollingBack)
 	case rolloutAwaitsSignal(svc.Rollout):
 		return awaitsOperator

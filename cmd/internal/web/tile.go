@@ -1,6 +1,7 @@
 package web
 
 import (
+	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -35,5 +36,5 @@ func (s *snapshot) tile(t *api.Task) tile {
 // isNew reports whether a task has the new version of a rollout that is in progress or halted.
 func (s *snapshot) isNew(t *api.Task) bool {
 	r := s.service(t.ServiceId).GetRollout()
-	return rolloutIsOpen(r) && !isOperatorRollback(r) && r.FromVersion != r.ToVersion && t.Version == r.ToVersion
+	return rolloutIsOpen(r) && !render.IsOperatorRollback(r) && r.FromVersion != r.ToVersion && t.Version == r.ToVersion
 }

@@ -178,7 +178,12 @@ func (s *session) planned(ctx context.Context, request *api.PlanRequest) (*tree.
 	if err != nil {
 		return nil, err
 	}
+	shown, note, err := render.AfterFailure(ctx, s.client, plan.Plan)
+	if err != nil {
+		return nil, err
+	}
 	var out bytes.Buffer
-	render.PrintPlan(&out, plan.Plan)
+	render.PrintPlan(&out, shown)
+	out.WriteString(note)
 	return card{Title: "Plan"}.element("result", whatIfText(out.String())), nil
 }

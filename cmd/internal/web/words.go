@@ -32,21 +32,9 @@ func asSentence(text string) string {
 	return strings.TrimSuffix(capitalized(text), ".") + "."
 }
 
-// firstFew lists some names, and counts the rest.
-func firstFew(names []string) string {
-	const shown = 3
-	switch n := len(names); {
-	case n > shown+1:
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), n-shown)
-	case n > 1:
-		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
-	}
-	return strings.Join(names, "")
-}
-
-// someIDs is like firstFew for ids in any order, which may be repeated.
+// someIDs is like cli.FirstFew for ids in any order, which may be repeated.
 func someIDs(ids []string) string {
-	return firstFew(slices.Compact(slices.SortedFunc(slices.Values(ids), cli.CompareIDs)))
+	return cli.FirstFew(slices.Compact(slices.SortedFunc(slices.Values(ids), cli.CompareIDs)))
 }
 
 // sizeText returns a number of bytes as the charts show it.

@@ -13,6 +13,7 @@ import (
 	xterm "golang.org/x/term"
 
 	"orch/cmd/internal/bootstrap"
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 )
@@ -193,17 +194,18 @@ func (p *bootstrapProgress) plans(all []bootstrap.HostPlan) {
 
 // summary prints the result.
 func (p *bootstrapProgress) summary(r *bootstrap.Result, reset, dryRun bool) {
+	hosts := cli.Counted(r.Changed, "host")
 	switch {
 	case p.json:
 		p.write(map[string]any{"state": "end", "cluster": r.Cluster, "changed": r.Changed, "failed": len(r.Failed)})
 	case dryRun:
 		fmt.Fprintln(p.out, "Nothing was changed (--dry-run).")
 	case reset:
-		fmt.Fprintf(p.out, "%d hosts reset after %s.\n", r.Changed, time.Since(p.started).Round(100*time.Millisecond))
+		fmt.Fprintf(p.out, "%s reset after %s.\n", hosts, time.Since(p.started).Round(100*time.Millisecond))
 	case r.Changed == 0 && len(r.Failed) == 0:
 		fmt.Fprintf(p.out, "Nothing to do: all hosts are nodes of cluster %q and up to date.\n", r.Cluster)
 	default:
-		fmt.Fprintf(p.out, "Cluster %q: %d hosts changed after %s. `orch node ls` lists them.\n",
-			r.Cluster, r.Changed, time.Since(p.started).Round(100*time.Millisecond))
+		fmt.Fprintf(p.out, "Cluster %q: %s changed after %s. `orch node ls` lists them.\n",
+			r.Cluster, hosts, time.Since(p.started).Round(100*time.Millisecond))
 	}
 }

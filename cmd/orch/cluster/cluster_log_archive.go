@@ -15,35 +15,40 @@ import (
 
 func clusterLogArchive() *cobra.Command {
 	var text string
+	var yes bool
 	cmd := &cobra.Command{
 		Use: "log-archive", Short: "Show or set the space for the logs of ended tasks", Args: cli.Exactly(),
 		Long: `Each node keeps the output of ended tasks, compressed, for 7 days or up to a
 size, which is 1 GiB by default. The oldest logs are deleted first, also when
-the disk is nearly full. A smaller size takes effect immediately.`,
+the disk is nearly full. A smaller size immediately deletes the logs that no
+longer fit, so it asks for confirmation, or needs --yes without a terminal.`,
 		Example: "  orch cluster log-archive\n  orch cluster log-archive --size 5G",
 	}
 	cmd.Flags().StringVar(&text, "size", "", "the `size` on each node, such as 500M or 2G; 0 keeps no logs")
+	cli.YesFlag(cmd, &yes)
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 		size := uint64(api.DefaultLogArchiveSize)
+		r, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
+		if err != nil {
+			return err
+		}
+		if c := r.Msg.Cluster; c.GetVersion() < 12 {
+			return errors.New("the cluster's engines have no log archive: upgrade them to this version")
+		} else if c.LogArchiveSize != nil {
+			size = *c.LogArchiveSize
+		}
 		if cmd.Flags().Changed("size") {
 			bytes, ok := parseSize(text)
 			if !ok {
 				return cli.Exit(2, fmt.Sprintf("orch: invalid size %q: use a size such as 500M or 2G, or 0", text))
 			}
+			if err := confirmArchiveSize(cmd, yes, size, uint64(bytes)); err != nil {
+				return err
+			}
 			size = uint64(bytes)
 			request := connect.NewRequest(&api.SetLogArchiveRequest{Size: &size})
 			if _, err := client.SetLogArchive(cmd.Context(), request); err != nil {
 				return err
-			}
-		} else {
-			r, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
-			if err != nil {
-				return err
-			}
-			if c := r.Msg.Cluster; c.GetVersion() < 12 {
-				return errors.New("the cluster's engines have no log archive: upgrade them to this version")
-			} else if c.LogArchiveSize != nil {
-				size = *c.LogArchiveSize
 			}
 		}
 		if size == 0 {
@@ -53,4 +58,16 @@ the disk is nearly full. A smaller size takes effect immediately.`,
 			bytesize.Format(size))
 	})
 	return cmd
+}
+
+// confirmArchiveSize asks before a change of the size that may delete logs.
+func confirmArchiveSize(cmd *cobra.Command, yes bool, from, to uint64) error {
+	switch {
+	case to >= from:
+		return nil
+	case to == 0:
+		return cli.Confirm(cmd, yes, "Delete all archived logs on every node, and keep no new ones?")
+	}
+	return cli.Confirm(cmd, yes, fmt.Sprintf("Shrink each node's log archive from %s to %s, and delete the oldest "+
+		"logs that no longer fit?", bytesize.Format(from), bytesize.Format(to)))
 }

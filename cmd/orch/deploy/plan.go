@@ -116,9 +116,15 @@ removed.`,
 
 // printPlanAs prints a plan in a format of --output. client is nil if no cluster runs here.
 func printPlanAs(cmd *cobra.Command, client clients.Cluster, plan *api.Plan, output string) error {
-	switch output {
-	case "json":
+	if output == "json" {
 		return cli.PrintMessages(cmd, []*api.Plan{plan})
+	}
+	plan, note, err := render.AfterFailure(cmd.Context(), client, plan)
+	if err != nil {
+		return err
+	}
+	defer fmt.Fprint(cmd.OutOrStdout(), note)
+	switch output {
 	case "markdown":
 		var ports *api.RouteSettings
 		if client != nil {

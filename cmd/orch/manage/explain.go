@@ -16,6 +16,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/state/phrase"
 )
 
 func explainCommand() *cobra.Command {
@@ -58,7 +59,13 @@ each node can't run it.`,
 
 func printExplanation(out io.Writer, e *api.Explanation) error {
 	s := e.Status
-	fmt.Fprintf(out, "%s is %s: %d of %d tasks are ready\n", e.Service, s.State, s.Ready, s.Want)
+	state := "is " + s.State
+	if s.State == api.OutcomeRolledBack && render.IsOperatorRollback(s.Rollout) {
+		state = "could not be rolled back"
+	} else if s.State == s.Rollout.GetOutcome() {
+		state = phrase.Outcome(s.State)
+	}
+	fmt.Fprintf(out, "%s %s: %d of %d tasks are ready\n", e.Service, state, s.Ready, s.Want)
 	reason := s.Reason
 	if s.State == api.OutcomeRolledBack {
 		reason = "its last update failed: " + reason

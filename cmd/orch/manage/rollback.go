@@ -82,6 +82,7 @@ the stack has converged.`,
 				if data && len(r.Msg.Snapshots) == 0 { // another engine has become the leader
 					return fmt.Errorf("only the code goes back, in release %d: %w", r.Msg.Release, errIgnoresData)
 				}
+				r.Msg.Source = nil // it was printed with the target
 				if err = follow(cmd, client, r.Msg, timeout); err != nil && !data {
 					mentionSnapshots(cmd.ErrOrStderr(), preview.Msg) // the old version may have refused the data
 				}
@@ -130,6 +131,7 @@ on a terminal. Waits until the service has converged.
 			if err != nil {
 				return err
 			}
+			r.Msg.Source = nil // it was printed with the target
 			return follow(cmd, client, r.Msg, timeout)
 		}),
 	}

@@ -49,7 +49,7 @@ The exit code is 0 even if something is wrong; use ` + "`orch doctor`" + ` as a 
 		case output == "json":
 			return cli.PrintMessage(cmd, r.Msg)
 		case name != "" && len(r.Msg.Stacks) == 1:
-			return printStackStatus(cmd, r.Msg.Stacks[0])
+			return printStackStatus(cmd, client, r.Msg.Stacks[0])
 		}
 		if err := printClusterStatus(cmd, client); err != nil {
 			return err
@@ -124,14 +124,20 @@ func printStacks(cmd *cobra.Command, stacks []*api.StackStatus) error {
 }
 
 // printStackStatus prints the state of a stack, and a line for each of its services.
-func printStackStatus(cmd *cobra.Command, s *api.StackStatus) error {
+func printStackStatus(cmd *cobra.Command, client clients.Cluster, s *api.StackStatus) error {
 	state, _ := render.StackState(s)
 	if a := status.AftermathOf(s); a != nil {
 		state = strings.Join(slices.Insert(render.AftermathLines(a), 0, state+": "+term.Line(a.Reason)), "\n")
 	} else if s.Reason != "" {
 		state += ": " + render.ResultText(s.Reason)
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "Stack %s, release %d: %s\n\n", s.Stack, s.Release, state)
+	fmt.Fprintf(cmd.OutOrStdout(), "Stack %s, release %d: %s\n", s.Stack, s.Release, state)
+	source, err := render.RunningSource(cmd.Context(), client, s)
+	if err != nil { // the rest is still worth showing
+		fmt.Fprintln(cmd.ErrOrStderr(), "orch: cannot show the source: "+clients.Explain(err))
+	}
+	render.PrintSource(cmd.OutOrStdout(), source)
+	fmt.Fprintln(cmd.OutOrStdout())
 	t := &cli.Table{Header: []string{"SERVICE", "READY", "STATE", "WHY"}}
 	autoscale := hasAutoscale(s)
 	if autoscale {

@@ -33,6 +33,9 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 		return what, r.CreatedAt, nil
 	}
 	if len(r.Journal) == 0 {
+		if r.Plain {
+			return "starting the rollback", r.CreatedAt, nil
+		}
 		return "starting the rollout", r.CreatedAt, nil
 	}
 	op := r.Journal[len(r.Journal)-1]

@@ -83,7 +83,8 @@ func IsHealthy(s *api.ServiceStatus) bool {
 // OwnReason returns the reason of a service, or "" if the reason of the stack's release covers it.
 func OwnReason(stack *api.StackStatus, s *api.ServiceStatus) string {
 	if stack.Phase == api.PhaseRollback && s.State == api.OutcomeRolledBack && IsHealthy(s) ||
-		stack.Reason == s.Reason || stack.Reason == phrase.Text(phrase.StepFailed(s.Name, phrase.Quote(s.Reason))) {
+		stack.Reason == s.Reason || stack.Reason == phrase.Text(phrase.StepFailed(s.Name, phrase.Quote(s.Reason))) ||
+		stack.Reason == phrase.Text(phrase.CannotGoBack(s.Name, phrase.Quote(s.Reason))) {
 		return ""
 	}
 	return rollout.Readable(s.Reason)

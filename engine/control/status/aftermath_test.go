@@ -9,6 +9,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/engine/simulate/simtest"
+	"orch/engine/state/phrase"
 )
 
 func TestAftermathOfARelease(t *testing.T) {
@@ -68,4 +69,8 @@ func TestAftermathClaimsOnlyWhatHolds(t *testing.T) {
 		require.Equal(t, want, a.Serving)
 		require.Equal(t, "it broke", a.Reason)
 	}
+}
+
+func TestAFailedRollbackBlamesItsService(t *testing.T) {
+	require.Equal(t, "web", phrase.FailedService(phrase.CannotGoBack("web", phrase.Quote("it broke"))))
 }

@@ -148,6 +148,8 @@ func (s *summary) down(id string) *api.Node {
 	return nil
 }
 
+const surplusStops = "waiting for surplus tasks to stop"
+
 // judge derives the service's state and its reason from the sums.
 func (s *summary) judge() {
 	stack := s.view.Stack(s.svc.Stack)
@@ -219,7 +221,7 @@ func (s *summary) judge() {
 	case s.looping != "":
 		s.State, s.Failed, s.Reason, s.Since = "failing", true, s.looping, cmp.Or(s.loopingSince, s.Since)
 	case s.settled+s.completed == want:
-		s.State, s.Reason = "stopping", "waiting for surplus tasks to stop"
+		s.State, s.Reason = "stopping", surplusStops
 	case s.isRising():
 		s.State = api.ServiceScaling
 	case s.Ready > 0 && s.Ready < s.Want:
@@ -229,9 +231,11 @@ func (s *summary) judge() {
 	default:
 		s.State = "starting"
 	}
-	if s.Reason == "" {
-		s.Reason = cmp.Or(s.hands, "creating tasks")
+	next := "creating tasks"
+	if s.settled+s.completed > want {
+		next = surplusStops
 	}
+	s.Reason = cmp.Or(s.Reason, s.hands, next)
 }
 
 // exited returns the reason of a converged service: that tasks have exited for good, or "". That is what a seed script

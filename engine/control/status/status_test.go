@@ -56,6 +56,11 @@ func TestStatusOfOneService(t *testing.T) {
 			ok(err)
 			run(w, time.Second)
 		}, told{"scaling", false, false, "waiting for its first good health check"}},
+		"scaled down": {func(w *simulate.World) {
+			run(w, time.Minute)
+			_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{web(1)}}, "scale")
+			ok(err)
+		}, told{"starting", false, false, "waiting for surplus tasks to stop"}},
 		"crash loop": {func(w *simulate.World) {
 			w.Break("v1", "it broke", -1, -1)
 			run(w, time.Minute)

@@ -60,13 +60,13 @@ func TestSourceNotifiesNobody(t *testing.T) {
 	e := &api.Event{
 		Type: "release.failed", Message: "release 2", Source: &api.Source{Subject: "<!channel>", Message: "@here"},
 	}
-	assert.JSONEq(t, `{"text": "release failed: release 2 [(&lt;!channel&gt;) \"@\u200bhere\"]"}`,
+	assert.JSONEq(t, `{"text": "release failed: release 2; message: (&lt;!channel&gt;) \"@\u200bhere\""}`,
 		string(webhook.Body(api.FormatSlack, "", "", e)))
 }
 
 func TestSourceIsNoMarkdown(t *testing.T) {
 	e := &api.Event{Source: &api.Source{Message: `*\`, Services: map[string]*api.Source{"a": {Subject: "[x](u)"}}}}
-	assert.Contains(t, string(webhook.Body(api.FormatDiscord, "", "", e)), `[a: (\\[x\\]\\(u\\)); \"\\*\\\\\"]`)
+	assert.Contains(t, string(webhook.Body(api.FormatDiscord, "", "", e)), `: a: (\\[x\\]\\(u\\)); \"\\*\\\\\"`)
 	assert.NotContains(t, string(webhook.Body(api.FormatSlack, "", "", e)), "](")
 	assert.Contains(t, string(webhook.Body(api.FormatJSON, "", "", e)), "([x](u))")
 }

@@ -104,7 +104,7 @@ func checkOperator(v state.View, id ca.Identity, need api.MethodPolicy_Caller) e
 		if need == api.MethodPolicy_DEPLOYER {
 			needed = api.RoleDeploy
 		}
-		return refuse(connect.CodePermissionDenied, "", "operator %q may only %s; this needs one that may %s",
+		return refuse(connect.CodePermissionDenied, "", "operator %q may only %s; this requires the %s role",
 			o.Name, o.Role, needed)
 	}
 	return nil

@@ -25,7 +25,8 @@ func Outcome(outcome string) string {
 
 // FailedService returns the name of the service that the reason of a release blames, or "".
 func FailedService(reason *api.Phrase) string {
-	if reason.GetCode() == StepFailed("", nil).Code && len(reason.Args) == 1 {
+	code := reason.GetCode()
+	if (code == StepFailed("", nil).Code || code == CannotGoBack("", nil).Code) && len(reason.Args) == 1 {
 		return reason.Args[0]
 	}
 	for _, part := range reason.GetParts() {

@@ -1,17 +1,17 @@
-package web
+package render
 
 import (
 	"fmt"
 	"strings"
 
-	"orch/builtins"
 	"orch/cmd/internal/cli"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/internal/span"
 )
 
-// opWords says what an op does, for an operator who doesn't know the ops. The note has the details, or is "".
-func opWords(op *api.Op, isRollback bool) (text, note string) {
+// OpWords says what an op does, for an operator who doesn't know the ops. The note has the details, or is "".
+func OpWords(op *api.Op, isRollback bool) (text, note string) {
 	switch op.Kind {
 	case api.OpBegin:
 		return "Start the rollback", ""
@@ -27,21 +27,23 @@ func opWords(op *api.Op, isRollback bool) (text, note string) {
 	case api.OpDrop:
 		return fmt.Sprintf("Stop the %s tasks", op.Group), ""
 	case api.OpWaitHealthy:
-		return healthWords(op), capitalized(duringWords(op))
+		return healthWords(op), duringWords("During ", op)
 	case api.OpPause:
 		if op.Duration.AsDuration() == 0 && op.During != "" {
 			return "Wait for the time window " + op.During, ""
 		}
-		return strings.TrimSuffix("Wait for "+briefDuration(op.Duration.AsDuration()), " for "),
-			capitalized(duringWords(op))
+		return "Wait for " + span.Format(op.Duration.AsDuration()), duringWords("During ", op)
 	case api.OpCheck:
 		return "Check " + rollout.ProbeText(op.Probe), ""
 	case api.OpAnalyze:
 		return "Watch " + rollout.ProbeText(op.Probe),
-			cli.Counted(int(op.Count), "sample") + ", " + builtins.DurationText(op.Interval) + " apart"
+			cli.Counted(int(op.Count), "sample") + ", " + span.Format(op.Interval.AsDuration()) + " apart"
 	case api.OpTraffic:
 		if op.Mirror > 0 {
 			note = fmt.Sprintf("Also mirror %d%% of the requests to it", op.Mirror)
+			if len(op.Methods) > 0 {
+				note += " (" + strings.Join(op.Methods, ", ") + ")"
+			}
 		}
 		return fmt.Sprintf("Send %d%% of the traffic to the new version", op.Count), note
 	case api.OpWaitSignal:
@@ -54,7 +56,10 @@ func opWords(op *api.Op, isRollback bool) (text, note string) {
 	case api.OpEvent:
 		return "Record an event", op.Text
 	case api.OpSnapshot:
-		return "Take a snapshot of " + op.Text, ""
+		if op.Order == api.OrderStopFirst {
+			note = "It finishes once the old task has stopped"
+		}
+		return "Take a snapshot of " + op.Text, note
 	case api.OpSucceed:
 		if isRollback {
 			return "Finish the rollback", ""
@@ -86,15 +91,15 @@ func healthWords(op *api.Op) string {
 		is, stays = "is", "stays"
 	}
 	if d := op.Duration.AsDuration(); d > 0 {
-		return fmt.Sprintf("Check that %s %s healthy for %s", subject, stays, briefDuration(d))
+		return fmt.Sprintf("Check that %s %s healthy for %s", subject, stays, span.Format(d))
 	}
 	return fmt.Sprintf("Wait until %s %s healthy", subject, is)
 }
 
-// healthClause returns a wait for health as the end of the note of the replacement before it.
-func healthClause(op *api.Op) string {
+// HealthClause returns a wait for health as the end of the note of the replacement before it.
+func HealthClause(op *api.Op) string {
 	if d := op.Duration.AsDuration(); d > 0 {
-		return strings.TrimSpace(", then watch for " + briefDuration(d) + " " + duringWords(op))
+		return ", then watch for " + span.Format(d) + duringWords(" during ", op)
 	}
 	return ", then wait until healthy"
 }
@@ -110,11 +115,11 @@ func failWords(op *api.Op) string {
 	}
 }
 
-func duringWords(op *api.Op) string {
+func duringWords(prefix string, op *api.Op) string {
 	if op.During == "" {
 		return ""
 	}
-	return "during " + op.During
+	return prefix + op.During
 }
 
 func slotWords(slots []string) string {
@@ -125,5 +130,5 @@ func slotWords(slots []string) string {
 	for i, id := range slots {
 		names[i] = rollout.Short(id)
 	}
-	return firstFew(names)
+	return cli.FirstFew(names)
 }
