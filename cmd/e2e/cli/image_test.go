@@ -49,7 +49,7 @@ stack("shop", services = [service("web", image = image, pull = "never", entrypoi
 	run.Stdout, run.Stderr = &out, &out
 	e2e.Must(t, run.Start())
 	c.Eventually("the rollout waits for the check", func() bool {
-		const reason = "health check of its image: /prog err=no database exit=1: exit 1: no database"
+		const reason = "its image's health check failed: /prog err=no database exit=1: exit 1: no database"
 		return strings.Contains(c.Orch("rollout", "ls"), reason)
 	})
 	c.Orch("rollout", "abort", "shop/web")

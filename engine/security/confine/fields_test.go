@@ -85,7 +85,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"RestartPolicy": {harmless: "condition delay max_delay max_attempts window"},
 	"JobPolicy": {
 		elsewhere: "completions parallelism",
-		harmless:  "schedule retries timeout on_demand time_zone concurrency starting_deadline",
+		harmless:  "schedule retries timeout on_demand time_zone concurrency starting_deadline skips_rollbacks",
 	},
 	"LogPolicy":   {examined: "driver options"},
 	"NetworkSpec": {examined: "name subnet external labels", harmless: "encrypted internal shared"},
