@@ -14,6 +14,7 @@ const followWithin = 15 * time.Second
 // drain lets stopping tasks stop once no node sends them new connections and nothing is in flight
 // to them, or their drain period is over.
 func (s *service) drain() {
+	startsFirst := s.startsComeFirst()
 	for _, id := range s.slotIDs {
 		for _, t := range s.tasks[id] {
 			if t.Desired != api.TaskDesired_TASK_DESIRED_STOP || t.Drained || !state.Live(t) {
@@ -25,7 +26,7 @@ func (s *service) drain() {
 				latest = end
 			}
 			switch over := !s.now.Before(end); {
-			case s.applied(t) && (over || s.followed.InFlight[t.Id] == 0),
+			case s.applied(t) && (over || s.followed.InFlight[t.Id] == 0 && !startsFirst),
 				!s.now.Before(latest), s.node(t.NodeId) == nil:
 				s.change(&api.TaskChange{Id: t.Id, Drained: true, Cut: s.followed.InFlight[t.Id]})
 			case over:
@@ -37,6 +38,26 @@ func (s *service) drain() {
 			}
 		}
 	}
+}
+
+// startsComeFirst reports whether replaced tasks, which get no more traffic, use up their drain period: a rollback of
+// all slots at once is still starting tasks, and none of these waits for room. Stopping containers slows down starts,
+// and so prolongs the time in which the bad version serves.
+func (s *service) startsComeFirst() bool {
+	if !state.IsRushingBack(s.view.Rollout(s.svc.RolloutId)) {
+		return false
+	}
+	isStarting := false
+	for _, t := range s.view.TasksOf(s.svc.Id) {
+		switch {
+		case t.Version != s.svc.Version || !state.Wanted(t):
+		case t.Hold || t.NodeId == "":
+			return false
+		case !state.Ready(t):
+			isStarting = true
+		}
+	}
+	return isStarting
 }
 
 // applied reports whether every node has applied the task's newest change in the endpoint table.

@@ -43,6 +43,7 @@
 //	    rollback_skips_the_strategy rollback_now rollback_overtakes rollback_of_a_paused_release
 //	    rollback_of_one_service rollback_without_a_node TestRollbacksSurviveAnyLeader TestRollbackAtAnyMoment
 //	    rollback_of_a_service_then_the_stack rollback_repeated_after_scaling rollback_of_two_services
+//	    rollback_now_starts_before_it_stops
 //	other trouble neither holds up a rollback nor brings the bad version back:
 //	    rollback_outlasts_a_release rollback_despite_one_crash rollback_now_with_an_unready_dependency
 //	    rollback_with_nothing_to_return_to rollback_of_a_lost_singleton rollback_without_any_room
