@@ -30,7 +30,8 @@ func order(r *api.Release) {
 				seen[on] = true
 				other := steps[on]
 				switch {
-				case other == nil, SkipsTurn(r, step.Service) && !goesDown(r, other):
+				case other == nil, SkipsTurn(r, step.Service) && !goesDown(r, other),
+					PaceOf(r, on) != "" && other.Action == api.ActionChange: // such as a skipped job
 					visit(on)
 				case other.Action == api.ActionChange, other.Action == api.ActionScale,
 					step.Action == api.ActionCreate && other.Action == api.ActionCreate && r.Spec.MaxParallel == 0:
