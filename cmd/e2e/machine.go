@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 )
@@ -18,14 +19,22 @@ func FreePort(t *testing.T) int {
 	return port
 }
 
-var portsGiven atomic.Int32
+var (
+	portsGiven   atomic.Int32
+	reservations sync.Map // keeps their sockets open until the program ends
+)
 
 // NextPort returns a port that nobody listens on and no other test has got. It is below those that the kernel gives to
 // any connection, so it stays free.
 func NextPort() (port int, err error) {
-	for range 100 {
+	for range 1000 {
 		var l net.Listener
 		port = 12000 + (os.Getpid()*200+int(portsGiven.Add(1)))%7000
+		// The test programs of other packages may count through the same ports. An abstract socket reserves one.
+		if l, err = net.Listen("unix", fmt.Sprint("@orch-e2e-port-", port)); err != nil {
+			continue
+		}
+		reservations.Store(port, l)
 		if l, err = net.Listen("tcp", fmt.Sprint(":", port)); err == nil {
 			return port, l.Close()
 		}

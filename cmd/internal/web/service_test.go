@@ -7,6 +7,7 @@ import (
 	"html"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,7 +27,7 @@ type serviceCluster struct {
 	explanation *api.Explanation      // nil: the call fails
 	usage       *api.GetUsageResponse // nil: the call fails
 	explainErr  error
-	usageCalls  int
+	usageCalls  atomic.Int32
 	job         *api.JobStatus
 }
 
@@ -49,7 +50,7 @@ func (c *serviceCluster) Explain(
 func (c *serviceCluster) GetUsage(
 	context.Context, *connect.Request[api.GetUsageRequest],
 ) (*connect.Response[api.GetUsageResponse], error) {
-	if c.usageCalls++; c.usage == nil {
+	if c.usageCalls.Add(1); c.usage == nil {
 		return nil, errors.New("no leader")
 	}
 	return connect.NewResponse(c.usage), nil
@@ -143,7 +144,7 @@ func TestServicePatchesSpareTheLog(t *testing.T) {
 		require.NotEqual(t, "log-of", p.ID)
 		require.NotContains(t, p.HTML, `id="log"`)
 	}
-	require.Equal(t, 1, c.usageCalls)
+	require.Equal(t, 1, int(c.usageCalls.Load()))
 }
 
 func TestServiceWithManyTasks(t *testing.T) {
