@@ -64,7 +64,7 @@ bin/demo: FORCE
 	go build -ldflags '-s -w' -o $@ ./cmd/demo
 
 bin/prog: FORCE
-	CGO_ENABLED=0 go build -ldflags '-s -w' -o $@ ./agent/runtimetest/testdata/prog
+	CGO_ENABLED=0 go build -ldflags '-s -w' -o $@ ./agent/runtime/runtimetest/testdata/prog
 
 # The programs that tests run are built once for all packages.
 test-programs := bin/orch bin/prog
@@ -111,7 +111,7 @@ concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testd
 	'^\s*go [a-zA-Z]|\.Go\b|sync\.(RW)?Mutex' ./agent ./cmd ./engine ./internal ./playbooks)))
 
 # Many tests wait more than they compute, so four packages run at once, the longest first.
-longest := ./cmd/e2e/... ./agent/docker ./internal/restic ./playbooks/eval
+longest := ./cmd/e2e/... ./agent/runtime/docker ./internal/restic ./playbooks/eval
 test: $(test-programs) $(if $(RACE),test-race) ## the tests for one machine; it lists those that lack root or a program
 	bin/orch test playbooks/
 	@$(call run-tests,-p 4 -skip '$(demo-tests)' $(call packages,$(longest) ./...,$(other-packages)))

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"orch/agent/dataplane"
-	"orch/agent/docker"
+	"orch/agent/runtime/docker"
 	"orch/agent/worker"
 )
 

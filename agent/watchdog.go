@@ -5,9 +5,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"orch/agent/docker"
-	"orch/agent/freeze"
-	"orch/agent/process"
+	"orch/agent/backup/freeze"
+	"orch/agent/runtime/docker"
+	"orch/agent/runtime/process"
 )
 
 // newWatchdog returns the watchdog of an agent's frozen tasks. WatchdogMain gets its arguments.

@@ -23,6 +23,7 @@ func documents(t *testing.T) map[string]string {
 	all := map[string]string{}
 	patterns := []string{
 		"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "docs/*.md", "docs/*/*.md", "*/DESIGN.md", "*/*/DESIGN.md",
+		"*/*/*/DESIGN.md",
 	}
 	for _, pattern := range patterns {
 		found, _ := filepath.Glob(filepath.Join("..", pattern))

@@ -28,6 +28,7 @@ var may = map[string][]string{
 	"internal/dockerlogin":  {},
 	"internal/htpasswd":     {},
 	"internal/lazyregexp":   {},
+	"internal/locks":        {},
 	"internal/post":         {},
 	"internal/ratelimit":    {},
 	"internal/sizelimit":    {},
@@ -45,15 +46,15 @@ var may = map[string][]string{
 	"engine/backup/target": {
 		"engine/api", "engine/api/repository", "engine/security/seal", "engine/spec", "engine/state", "internal/restic",
 	},
-	"agent/backup/probe": {"agent/locks", "engine/api", "engine/api/repository", "internal/restic"},
+	"agent/backup/probe": {"engine/api", "engine/api/repository", "internal/restic"},
 
-	"engine/api":            {},
-	"engine/api/apiconnect": {"engine/api"},
-	"engine/api/layerchunk": {"engine/api"},
-	"engine/api/logcursor":  {"engine/api"},
-	"engine/api/ordered":    {"engine/api"},
-	"engine/api/packed":     {"engine/api"},
-	"engine/api/resume":     {"engine/api"},
+	"engine/api":              {},
+	"engine/api/apiconnect":   {"engine/api"},
+	"engine/api/layerchunk":   {"engine/api"},
+	"engine/api/logcursor":    {"engine/api"},
+	"engine/api/volumeorders": {"engine/api"},
+	"engine/api/packed":       {"engine/api"},
+	"engine/api/resume":       {"engine/api"},
 
 	"engine/spec":       {"engine/api"},
 	"engine/spec/cron":  {},
@@ -73,20 +74,20 @@ var may = map[string][]string{
 		"engine/control/release", "engine/control/schedule", "engine/control/loop", "engine/volume/operation",
 		"engine/volume/place",
 	},
-	"engine/control/snapshot":      {"engine/api", "engine/spec", "engine/state"},
+	"engine/volume/volumesnapshot": {"engine/api", "engine/spec", "engine/state"},
 	"engine/control/loop":          {"engine/api", "engine/state"},
 	"engine/control/loop/looptest": {"engine/api", "engine/state", "engine/control/loop"},
 	"engine/control/probe":         {"engine/api", "engine/control/rollout"},
 	"engine/control/reconcile": {
 		"engine/api", "engine/spec", "engine/state", "engine/spec/hours", "engine/spec/cron", "engine/volume/place",
-		"engine/control/snapshot", "engine/control/rollout",
+		"engine/volume/volumesnapshot", "engine/control/rollout",
 	},
 	"engine/control/release": {
-		"engine/api", "engine/spec", "engine/state", "engine/control/status", "engine/control/snapshot",
+		"engine/api", "engine/spec", "engine/state", "engine/control/status", "engine/volume/volumesnapshot",
 	},
 	"engine/control/rollout": {
 		"engine/api", "engine/spec", "engine/state", "engine/spec/hours", "engine/volume/place",
-		"engine/control/snapshot",
+		"engine/volume/volumesnapshot",
 	},
 	"engine/control/scale": {"engine/api", "engine/spec", "engine/state", "engine/control/rollout"},
 	"engine/control/scale/scaleloop": {
@@ -104,7 +105,7 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/control/schedule", "internal/spelling",
 		"engine/volume/place",
 	},
-	"engine/volume/place": {"engine/api", "engine/api/ordered", "engine/spec", "engine/state"},
+	"engine/volume/place": {"engine/api", "engine/api/volumeorders", "engine/spec", "engine/state"},
 
 	"engine/security/access": {"engine/api", "engine/spec", "engine/state", "engine/security/ca"},
 	"engine/security/audit":  {"engine/api", "engine/state", "engine/security/ca"},
@@ -180,10 +181,10 @@ var may = map[string][]string{
 	},
 
 	"engine/simulate": {
-		"engine/control/snapshot", "engine/control/scale",
+		"engine/volume/volumesnapshot", "engine/control/scale",
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/control/schedule",
 		"engine/control", "engine/control/status", "engine/monitor/alert", "engine/monitor/event",
-		"engine/monitor/webhook", "engine/volume", "engine/volume/operation", "engine/api/ordered",
+		"engine/monitor/webhook", "engine/volume", "engine/volume/operation", "engine/api/volumeorders",
 		"engine/control/release", "engine/backup",
 	},
 	"engine/simulate/simtest": {
@@ -206,7 +207,7 @@ var may = map[string][]string{
 		"engine/security/cilogin",
 	},
 	"engine/clusterapi/draft": {
-		"engine/control/snapshot",
+		"engine/volume/volumesnapshot",
 		"engine/security/ca", "engine/security/registry", "engine/security/access",
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/simulate",
 		"engine/security/seal", "engine/security/sops", "engine/volume/place", "internal/spelling",
@@ -220,21 +221,17 @@ var may = map[string][]string{
 
 	"engine": {"engine/...", "internal/..."},
 
-	"agent": {
-		"agent/backup/probe", "internal/restic",
-		"engine/api", "engine/api/apiconnect", "agent/*", "agent/dataplane/endpoints", "agent/volume/transfer",
-		"agent/image/clean",
-	},
+	"agent": {"agent/...", "engine/api", "engine/api/apiconnect", "internal/restic"},
 	"agent/backup": {
-		"engine/api", "engine/api/repository", "agent/task", "agent/locks", "agent/volume", "agent/volume/snapshot",
-		"agent/worker", "engine/api/ordered", "internal/restic",
-		"agent/scratch", "agent/volume/copier", "agent/freeze",
+		"engine/api", "engine/api/repository", "agent/task", "agent/volume", "agent/backup/localcopy",
+		"agent/worker", "engine/api/volumeorders", "internal/restic",
+		"agent/backup/scratch", "agent/volume/copier", "agent/backup/freeze",
 	},
-	"agent/scratch": {
-		"engine/api", "agent/task", "agent/locks", "agent/health", "agent/worker", "agent/volume/copier",
+	"agent/backup/scratch": {
+		"engine/api", "agent/task", "agent/health", "agent/worker", "agent/volume/copier",
 	},
 	"agent/dataplane":           {"engine/api", "agent/dataplane/*", "agent/task"},
-	"agent/dataplane/accesslog": {"agent/logfile", "agent/task"},
+	"agent/dataplane/accesslog": {"agent/logs/logfile", "agent/task"},
 	"agent/dataplane/dns":       {"engine/api", "agent/dataplane/sockets"},
 	"agent/dataplane/endpoints": {"engine/api", "agent/dataplane/nat", "agent/dataplane/rules"},
 	"agent/dataplane/firewall":  {"engine/api"},
@@ -260,46 +257,46 @@ var may = map[string][]string{
 	"agent/dataplane/vip":       {"engine/api"},
 	"agent/dataplane/wireguard": {"engine/api", "agent/detached"},
 	"agent/detached":            {},
-	"agent/docker": {
-		"engine/api", "agent/task", "agent/taskfiles", "agent/locks", "agent/proctree", "agent/taskcopy",
-		"internal/dockerlogin", "agent/engines", "agent/image", "agent/image/clean",
+	"agent/runtime/docker": {
+		"engine/api", "agent/task", "agent/runtime/taskfiles", "agent/runtime/proctree", "agent/tunnel/taskcopy",
+		"internal/dockerlogin", "agent/session/engines", "agent/image", "agent/image/clean",
 	},
-	"agent/engines":     {"engine/api", "engine/api/apiconnect"},
-	"agent/image/clean": {"engine/api", "agent/image"},
+	"agent/session/engines": {"engine/api", "engine/api/apiconnect"},
+	"agent/image/clean":     {"engine/api", "agent/image"},
 	"agent/image": {
-		"engine/api", "engine/api/layerchunk", "agent/engines", "agent/locks", "agent/task", "internal/imagearchive",
+		"engine/api", "engine/api/layerchunk", "agent/session/engines", "agent/task", "internal/imagearchive",
 	},
-	"agent/freeze":     {"agent/task", "agent/locks"},
-	"agent/health":     {"engine/api"},
-	"agent/locks":      {},
-	"agent/logarchive": {"engine/api", "agent/task"},
-	"agent/logfile":    {"agent/task"},
-	"agent/logfilter":  {"engine/api", "agent/task"},
-	"agent/process": {
-		"engine/api", "agent/task", "agent/taskfiles", "agent/detached", "agent/locks", "agent/logfile",
-		"agent/proctree", "agent/taskcopy",
+	"agent/backup/freeze":   {"agent/task"},
+	"agent/health":          {"engine/api"},
+	"agent/logs/logarchive": {"engine/api", "agent/task"},
+	"agent/logs/logfile":    {"agent/task"},
+	"agent/logs/logfilter":  {"engine/api", "agent/task"},
+	"agent/runtime/process": {
+		"engine/api", "agent/task", "agent/runtime/taskfiles", "agent/detached", "agent/logs/logfile",
+		"agent/runtime/proctree", "agent/tunnel/taskcopy",
 	},
-	"agent/proctree":     {},
-	"agent/registrytest": {},
-	"agent/runtimetest": {
-		"engine/api", "agent/task", "agent/worker", "agent/volume", "agent/taskcopy", "agent/freeze", "agent/proctree",
+	"agent/runtime/proctree":   {},
+	"agent/image/registrytest": {},
+	"agent/runtime/runtimetest": {
+		"engine/api", "agent/task", "agent/worker", "agent/volume", "agent/tunnel/taskcopy", "agent/backup/freeze",
+		"agent/runtime/proctree",
 	},
-	"agent/session":         {"engine/api", "engine/api/apiconnect", "engine/api/packed", "engine/api/resume"},
-	"agent/task":            {"engine/api"},
-	"agent/taskcopy":        {"engine/api", "agent/task"},
-	"agent/taskfiles":       {"engine/api", "agent/task"},
-	"agent/tunnel":          {"engine/api", "engine/api/apiconnect", "agent/task"},
-	"agent/usage":           {"engine/api", "agent/task"},
-	"agent/volume/copier":   {},
-	"agent/volume/child":    {"agent/volume/copier"},
-	"agent/volume/snapshot": {"engine/api", "agent/freeze", "agent/volume/child", "agent/volume/copier"},
-	"agent/volume":          {"engine/api", "engine/api/ordered", "agent/task", "agent/locks", "internal/atomicfile"},
+	"agent/session":           {"engine/api", "engine/api/apiconnect", "engine/api/packed", "engine/api/resume"},
+	"agent/task":              {"engine/api"},
+	"agent/tunnel/taskcopy":   {"engine/api", "agent/task"},
+	"agent/runtime/taskfiles": {"engine/api", "agent/task"},
+	"agent/tunnel":            {"engine/api", "engine/api/apiconnect", "agent/task"},
+	"agent/usage":             {"engine/api", "agent/task"},
+	"agent/volume/copier":     {},
+	"agent/volume/child":      {"agent/volume/copier"},
+	"agent/backup/localcopy":  {"engine/api", "agent/backup/freeze", "agent/volume/child", "agent/volume/copier"},
+	"agent/volume":            {"engine/api", "engine/api/volumeorders", "agent/task", "internal/atomicfile"},
 	"agent/volume/transfer": {
-		"engine/api", "agent/task", "agent/locks", "agent/volume", "agent/volume/copier", "agent/volume/child",
+		"engine/api", "agent/task", "agent/volume", "agent/volume/copier", "agent/volume/child",
 	},
 	"agent/worker": {
-		"engine/api", "agent/task", "agent/health", "agent/logfilter", "agent/freeze", "agent/logarchive",
-		"agent/locks",
+		"engine/api", "agent/task", "agent/health", "agent/logs/logfilter", "agent/backup/freeze",
+		"agent/logs/logarchive",
 	},
 
 	"builtins": {
@@ -333,7 +330,7 @@ var may = map[string][]string{
 // shared packages may be imported by the whole engine and agent, except by pure packages. Agents know the engine by its
 // messages alone; these contain nothing of the engine, only how loops wait, logs are merged, bodies are posted and
 // files are replaced.
-var shared = []string{"internal/wake", "internal/timeline", "internal/post", "internal/atomicfile"}
+var shared = []string{"internal/wake", "internal/timeline", "internal/post", "internal/atomicfile", "internal/locks"}
 
 // basic packages may be imported by all, like the standard library; impureImports has the exceptions.
 var basic = []string{
@@ -342,7 +339,7 @@ var basic = []string{
 }
 
 // roots may import anything: nothing is above them.
-var roots = []string{"cmd/", "agent/runtimetest/testdata"}
+var roots = []string{"cmd/", "agent/runtime/runtimetest/testdata"}
 
 // banned lists external packages that only some packages may import.
 var banned = []struct {
@@ -353,14 +350,14 @@ var banned = []struct {
 	{"github.com/hashicorp/raft", []string{"engine/store"}, "the log has one door, store.Propose"},
 	{"github.com/hashicorp/raft-boltdb", []string{"engine/store"}, "the log has one door, store.Propose"},
 	{"github.com/compose-spec/compose-go", []string{"playbooks/compose/project"}, "Compose files have one reader"},
-	{"github.com/docker/docker", []string{"agent/docker"}, "its client is frozen and will be replaced there"},
+	{"github.com/docker/docker", []string{"agent/runtime/docker"}, "its client is frozen and will be replaced there"},
 	{"golang.org/x/crypto/acme", []string{"engine/certs/acme"}, "CAs have one place"},
 	{"golang.org/x/crypto/ssh", []string{"cmd/internal/sshexec"}, "SSH has one place"},
 	{"github.com/miekg/dns", []string{"agent/dataplane/dns", "engine/certs/dns01", "engine/certs/acme/testca"},
 		"answers for tasks, and changes for CAs, have a place each"},
 	{"github.com/letsencrypt/pebble", []string{"engine/certs/acme/testca"}, "it is for tests"},
 	{"golang.zx2c4.com/wireguard", []string{"agent/dataplane/wireguard"}, "the mesh has one place"},
-	{"github.com/godbus/dbus", []string{"agent/dataplane/firewall", "agent/process"}, "firewalld and systemd"},
+	{"github.com/godbus/dbus", []string{"agent/dataplane/firewall", "agent/runtime/process"}, "firewalld and systemd"},
 	{"github.com/skeema/knownhosts", []string{"cmd/internal/sshexec"}, "SSH has one place"},
 	{"github.com/kevinburke/ssh_config", []string{"cmd/internal/sshexec"}, "SSH has one place"},
 	{
@@ -375,7 +372,7 @@ var banned = []struct {
 		"term.Columns keeps tabs and escapes of tasks out of tables"},
 	{
 		"testing", []string{
-			"agent/runtimetest", "playbooks/playtest", "engine/simulate/simtest", "cmd/e2e",
+			"agent/runtime/runtimetest", "playbooks/playtest", "engine/simulate/simtest", "cmd/e2e",
 			"internal/restic/restictest", "internal/testseed",
 		},
 		"it is for tests",
@@ -384,41 +381,41 @@ var banned = []struct {
 
 // pure lists packages, or files, whose functions only depend on their arguments.
 var pure = map[string][]string{ // package or file -> allowed exceptions
-	"engine/api/ordered":       nil,
-	"engine/spec":              nil,
-	"engine/state":             {"sync"}, // guards the pointer to the rows, and an index of them
-	"engine/state/phrase":      {"sync"}, // caches where messages have phrases
-	"engine/control/reconcile": nil,
-	"engine/control/release":   nil,
-	"engine/control/rollout":   nil,
-	"engine/control/scale":     nil,
-	"engine/control/schedule":  nil,
-	"engine/control/snapshot":  nil,
-	"engine/control/status":    nil,
-	"engine/volume/place":      nil,
-	"engine/control/data.go":   nil,
-	"engine/control/pass.go":   nil,
-	"engine/volume/operation":  nil,
-	"engine/backup":            nil,
-	"engine/image/keep":        nil,
-	"engine/certs":             nil,
-	"engine/clusterapi/rotate": {"context"}, // package draft takes one
-	"engine/membership/quorum": nil,
-	"engine/spec/hours":        nil,
-	"engine/spec/cron":         nil,
-	"engine/security/access":   nil,
-	"engine/security/confine":  {"net", "net/netip", "net/url"}, // only to parse addresses
-	"agent/task":               nil,
-	"agent/task/exit.go":       {"syscall"},
-	"agent/task/fault.go":      {"syscall"},
-	"agent/dataplane/nat":      {"net"}, // parses addresses
-	"playbooks/packages":       nil,
-	"playbooks/compose":        nil,
-	"playbooks/compose/swarm":  nil,
-	"builtins/formats":         nil,
-	"internal/textfile":        nil,
-	"cmd/internal/drain":       nil,
-	"cmd/internal/web/chart":   nil,
+	"engine/api/volumeorders":      nil,
+	"engine/spec":                  nil,
+	"engine/state":                 {"sync"}, // guards the pointer to the rows, and an index of them
+	"engine/state/phrase":          {"sync"}, // caches where messages have phrases
+	"engine/control/reconcile":     nil,
+	"engine/control/release":       nil,
+	"engine/control/rollout":       nil,
+	"engine/control/scale":         nil,
+	"engine/control/schedule":      nil,
+	"engine/volume/volumesnapshot": nil,
+	"engine/control/status":        nil,
+	"engine/volume/place":          nil,
+	"engine/control/data.go":       nil,
+	"engine/control/pass.go":       nil,
+	"engine/volume/operation":      nil,
+	"engine/backup":                nil,
+	"engine/image/keep":            nil,
+	"engine/certs":                 nil,
+	"engine/clusterapi/rotate":     {"context"}, // package draft takes one
+	"engine/membership/quorum":     nil,
+	"engine/spec/hours":            nil,
+	"engine/spec/cron":             nil,
+	"engine/security/access":       nil,
+	"engine/security/confine":      {"net", "net/netip", "net/url"}, // only to parse addresses
+	"agent/task":                   nil,
+	"agent/task/exit.go":           {"syscall"},
+	"agent/task/fault.go":          {"syscall"},
+	"agent/dataplane/nat":          {"net"}, // parses addresses
+	"playbooks/packages":           nil,
+	"playbooks/compose":            nil,
+	"playbooks/compose/swarm":      nil,
+	"builtins/formats":             nil,
+	"internal/textfile":            nil,
+	"cmd/internal/drain":           nil,
+	"cmd/internal/web/chart":       nil,
 }
 
 // impureImports lists packages that a pure package must not import, with the reasons.
@@ -533,7 +530,7 @@ func arrows(t *testing.T, f file) {
 		if !ours || slices.Contains(basic, to) {
 			continue
 		}
-		if to == "engine/simulate/simtest" || to == "agent/runtimetest" || to == "engine/certs/acme/testca" ||
+		if to == "engine/simulate/simtest" || to == "agent/runtime/runtimetest" || to == "engine/certs/acme/testca" ||
 			to == "engine/control/loop/looptest" || to == "internal/testseed" ||
 			to == "engine/security/login/testprovider" || to == "cmd/e2e" {
 			t.Errorf("%s imports %s, which is for tests", f.name, to)

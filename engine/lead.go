@@ -19,7 +19,6 @@ import (
 	"orch/engine/control/release"
 	"orch/engine/control/scale"
 	"orch/engine/control/scale/scaleloop"
-	"orch/engine/control/snapshot"
 	"orch/engine/image/keep"
 	"orch/engine/image/prefetch"
 	"orch/engine/membership/datadir"
@@ -33,6 +32,7 @@ import (
 	"orch/engine/state"
 	"orch/engine/volume"
 	"orch/engine/volume/operation"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // lead runs the leader's loops whenever this engine leads. They start over when its clock is corrected.
@@ -99,7 +99,7 @@ func (e *Engine) loops() []loop.Loop {
 		loop.Steps("the CI logins' loop", cilogin.Next, &api.Operator{}, &api.CiToken{}),
 		loop.Steps("the upgrade to grants", grants.Upgrade{Key: e.key}.Next, &api.Cluster{}),
 		loop.Steps("the expiry of stacks", e.clock.ifBelieved(release.Expire, nil), &api.Stack{}),
-		loop.Steps("the snapshots' loop", snapshot.Next, &api.Rollout{}, &api.Release{}, &api.Volume{},
+		loop.Steps("the snapshots' loop", volumesnapshot.Next, &api.Rollout{}, &api.Release{}, &api.Volume{},
 			&api.BackupRun{}, &api.Task{}, &api.Service{}, &api.Node{}, &api.Stack{}),
 		loop.Steps("the images' loop", e.clock.ifBelieved(keep.Next, nil),
 			&api.Image{}, &api.Release{}, &api.Version{}, &api.Stack{}),

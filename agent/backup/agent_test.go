@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/agent/process"
-	"orch/agent/scratch"
+	"orch/agent/backup/scratch"
+	"orch/agent/runtime/process"
 	"orch/agent/task"
 	"orch/agent/volume"
 	"orch/agent/worker"

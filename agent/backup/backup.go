@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/agent/volume/snapshot"
+	"orch/agent/backup/localcopy"
 	"orch/engine/api"
 	"orch/engine/api/repository"
 	"orch/internal/restic"
@@ -78,10 +78,10 @@ func (n *Node) backUpPaused(ctx context.Context, o *api.BackupOrder, progress pr
 			return nil, err
 		}
 	}
-	var taken snapshot.Taken
+	var taken localcopy.Taken
 	err = n.withHooks(ctx, o.Run, progress, func(string) (err error) {
 		progress(copying, 0, 0)
-		taken, err = snapshot.Taker{Worker: n.cfg.Worker}.Take(ctx, row, c, o.Run.Spec.MaxPause.AsDuration())
+		taken, err = localcopy.Taker{Worker: n.cfg.Worker}.Take(ctx, row, c, o.Run.Spec.MaxPause.AsDuration())
 		return err
 	})
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"orch/agent/scratch"
+	"orch/agent/backup/scratch"
 	"orch/agent/volume/copier"
 	"orch/engine/api"
 	"orch/internal/restic"

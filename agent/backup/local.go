@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/agent/volume/snapshot"
+	"orch/agent/backup/localcopy"
 	"orch/engine/api"
 )
 
@@ -18,10 +18,10 @@ const copying = "copying to a local snapshot"
 // localCopy returns the row that a run reads, and its local copy. That is kept for as long as the volume has a run.
 func (n *Node) localCopy(
 	ctx context.Context, run *api.BackupRun, progress progressFunc,
-) (*api.Volume, snapshot.Copy, error) {
+) (*api.Volume, localcopy.Copy, error) {
 	row, folder, err := n.source(ctx, run)
 	if err != nil {
-		return nil, snapshot.Copy{}, err
+		return nil, localcopy.Copy{}, err
 	}
 	n.mu.Lock()
 	n.copied[run.VolumeKey] = row

@@ -4,16 +4,16 @@ import (
 	"os"
 	"testing"
 
-	"orch/agent/process"
-	"orch/agent/volume/snapshot"
+	"orch/agent/backup/localcopy"
+	"orch/agent/runtime/process"
 )
 
 func TestMain(m *testing.M) {
 	if process.IsShim(os.Args) {
 		process.ShimMain()
 	}
-	if snapshot.Is(os.Args) {
-		snapshot.Main()
+	if localcopy.Is(os.Args) {
+		localcopy.Main()
 	}
 	os.Exit(m.Run())
 }

@@ -17,12 +17,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"orch/agent/locks"
-	"orch/agent/scratch"
+	"orch/agent/backup/localcopy"
+	"orch/agent/backup/scratch"
 	"orch/agent/volume"
-	"orch/agent/volume/snapshot"
 	"orch/agent/worker"
 	"orch/engine/api"
+	"orch/internal/locks"
 	"orch/internal/wake"
 )
 
@@ -42,7 +42,7 @@ type Node struct {
 	do      kind            // Node.work, except in tests of the steps
 	turns   chan struct{}   // has a value for each step that has its turn
 	life    context.Context // of Run
-	copies  *snapshot.Store
+	copies  *localcopy.Store
 	volumes locks.Set   // by the key of a row, during a step of its backup or its command `after`
 	overdue wake.Signal // a command `after` may be due
 	ordered wake.Signal // orders have arrived
@@ -62,7 +62,7 @@ func New(cfg Config) *Node {
 	n := &Node{
 		cfg: cfg, turns: make(chan struct{}, maxConcurrentRuns), steps: map[stepID]*step{}, active: map[*step]bool{},
 	}
-	n.copied, n.copies = map[string]*api.Volume{}, &snapshot.Store{
+	n.copied, n.copies = map[string]*api.Volume{}, &localcopy.Store{
 		Dir: filepath.Join(cfg.Dir, copiesFolder), NodeID: cfg.NodeID, Orders: cfg.Keeper.Orders, Logger: cfg.Logger,
 	}
 	n.do, n.leftovers = n.work, len(n.runFolders())+len(n.allDue()) > 0

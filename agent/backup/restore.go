@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"orch/agent/scratch"
+	"orch/agent/backup/scratch"
 	"orch/agent/volume"
 	"orch/agent/volume/copier"
 	"orch/engine/api"

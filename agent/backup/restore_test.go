@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"orch/agent/runtimetest"
+	"orch/agent/runtime/runtimetest"
 	"orch/agent/volume"
 	"orch/engine/api"
 	"orch/internal/restic/restictest"

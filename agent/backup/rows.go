@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
 )
 
 // row returns the row with a key from the node's orders for volumes, or nil.
@@ -38,7 +38,7 @@ func (n *Node) source(ctx context.Context, run *api.BackupRun) (row *api.Volume,
 // isPurged reports whether a node is to purge a generation that a run reads or fills.
 func isPurged(orders *api.VolumeOrders, node string, run *api.BackupRun) bool {
 	id, _, _ := strings.Cut(run.VolumeKey, "\x00")
-	rows := ordered.Rows{Node: node, All: orders.GetVolumes()}
+	rows := volumeorders.Rows{Node: node, All: orders.GetVolumes()}
 	return slices.ContainsFunc(rows.All, func(row *api.Volume) bool {
 		return (row.Id == id && row.Generation == run.Generation || row.Key() == run.IntoKey) &&
 			rows.MayPurge(row.Runtime, row.Id, row.Generation, false)

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/agent/freeze"
+	"orch/agent/backup/freeze"
+	"orch/agent/backup/localcopy"
 	"orch/agent/volume"
-	"orch/agent/volume/snapshot"
 	"orch/engine/api"
 )
 
@@ -26,7 +26,7 @@ func (n *Node) snapshot(ctx context.Context, o *api.BackupOrder, progress progre
 	if err != nil {
 		return nil, err
 	}
-	c := snapshot.Copy{
+	c := localcopy.Copy{
 		From: from, To: to, Memory: filepath.Join(n.folderOf(run), "memory"), Durable: true,
 		Progress: func(done, size uint64) { progress(copying, done, size) },
 	}
@@ -51,9 +51,9 @@ func (n *Node) snapshot(ctx context.Context, o *api.BackupOrder, progress progre
 
 // snapshotPaused takes a whole snapshot, with the writers frozen for the last pass.
 func (n *Node) snapshotPaused(
-	ctx context.Context, run *api.BackupRun, row *api.Volume, c snapshot.Copy,
+	ctx context.Context, run *api.BackupRun, row *api.Volume, c localcopy.Copy,
 ) (*api.BackupWork, error) {
-	taken, err := snapshot.Taker{Worker: n.cfg.Worker}.Take(ctx, row, c, run.Spec.GetMaxPause().AsDuration())
+	taken, err := localcopy.Taker{Worker: n.cfg.Worker}.Take(ctx, row, c, run.Spec.GetMaxPause().AsDuration())
 	switch cause := errors.Unwrap(err); {
 	case errors.As(err, new(*freeze.ExpiredError)):
 		return nil, tooSlow(run)
@@ -67,7 +67,7 @@ func (n *Node) snapshotPaused(
 
 // snapshotStopped completes a snapshot whose writers the engine has stopped.
 func (n *Node) snapshotStopped(
-	ctx context.Context, run *api.BackupRun, row *api.Volume, c snapshot.Copy,
+	ctx context.Context, run *api.BackupRun, row *api.Volume, c localcopy.Copy,
 ) (*api.BackupWork, error) {
 	if err := n.checkNoWriter(row); err != nil {
 		return nil, err

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"orch/agent/scratch"
+	"orch/agent/backup/scratch"
 	"orch/engine/api"
 	"orch/internal/restic"
 )

@@ -9,7 +9,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"orch/agent/engines"
+	"orch/agent/session/engines"
 	"orch/engine/api"
 	"orch/internal/imagearchive"
 )

@@ -11,7 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"orch/agent/engines"
+	"orch/agent/session/engines"
 	"orch/engine/api"
 	"orch/engine/api/layerchunk"
 	"orch/internal/bytesize"

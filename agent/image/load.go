@@ -12,11 +12,11 @@ import (
 
 	"connectrpc.com/connect"
 
-	"orch/agent/engines"
-	"orch/agent/locks"
+	"orch/agent/session/engines"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/imagearchive"
+	"orch/internal/locks"
 	"orch/internal/wake"
 )
 

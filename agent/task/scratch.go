@@ -2,7 +2,7 @@ package task
 
 import "strings"
 
-// A scratch task works on a copy of a volume's data, in isolation. No engine has assigned it: see agent/scratch.
+// A scratch task works on a copy of a volume's data, in isolation. No engine has assigned it: see agent/backup/scratch.
 
 const scratchPrefix = "_scratch/" // no stack has such a name
 

@@ -9,7 +9,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
 )
 
 // ErrAbsent means that a volume isn't on this node.
@@ -31,11 +31,11 @@ func (k *Keeper) folder(ctx context.Context, row *api.Volume, generation uint64)
 		return "", err
 	}
 	h, err := k.examine(ctx, s, row, v)
-	own := row.NodeId == k.cfg.NodeID && (generation == row.Generation || !ordered.IsManaged(row))
+	own := row.NodeId == k.cfg.NodeID && (generation == row.Generation || !volumeorders.IsManaged(row))
 	switch {
 	case err != nil:
 		return "", err
-	case h.HostVolume == nil, own && ordered.IsGone(row, h.HostVolume):
+	case h.HostVolume == nil, own && volumeorders.IsGone(row, h.HostVolume):
 		return "", ErrAbsent
 	case h.Unowned && !(own && row.Adopted):
 		return "", fmt.Errorf("no cluster owns Docker's volume %s", v.Place)

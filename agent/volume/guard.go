@@ -10,7 +10,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
 )
 
 // Admit decides whether a task may be prepared, or with starting whether it may start now. It returns what the runtime
@@ -53,7 +53,7 @@ func (k *Keeper) Admit(ctx context.Context, t *task.Task, starting bool) (map[st
 
 // guard is the state of one call of Admit.
 type guard struct {
-	ordered.Rows
+	volumeorders.Rows
 	k        *Keeper
 	s        *store
 	t        *task.Task
@@ -66,7 +66,7 @@ func blocked(format string, args ...any) error { return task.Blocked(fmt.Sprintf
 func (g guard) managed(ctx context.Context, name string) (none task.Claim, err error) {
 	id, generation := g.t.VolumeID(name), g.t.Generation(name)
 	row := g.Current(id)
-	if row != nil && !ordered.IsManaged(row) {
+	if row != nil && !volumeorders.IsManaged(row) {
 		if row.Exists {
 			return none, otherKind(row)
 		}
@@ -215,7 +215,7 @@ func (g guard) present(ctx context.Context, row *api.Volume, v *task.Volume) err
 	switch {
 	case err != nil:
 		return blocked("cannot tell whether volume %s has its data: %v", row.Id, err)
-	case !ordered.IsGone(row, h.HostVolume):
+	case !volumeorders.IsGone(row, h.HostVolume):
 		return nil
 	case h.HostVolume == nil:
 		return task.Gone(row.Id)

@@ -7,10 +7,10 @@ import (
 	"log/slog"
 	"sync"
 
-	"orch/agent/locks"
 	"orch/agent/task"
 	"orch/engine/api"
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
+	"orch/internal/locks"
 	"orch/internal/wake"
 )
 
@@ -56,7 +56,7 @@ type Keeper struct {
 	ended     map[string]*api.VolumeWork
 	progress  map[string]*api.VolumeWork // like ended, by the key of the row
 
-	replacements ordered.Replacements
+	replacements volumeorders.Replacements
 }
 
 // store is a runtime with the state of its loops.

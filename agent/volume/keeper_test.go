@@ -22,7 +22,7 @@ import (
 	"orch/engine/api"
 )
 
-// runtime has its volumes in real folders. The real runtimes pass the same cases in agent/runtimetest.
+// runtime has its volumes in real folders. The real runtimes pass the same cases in agent/runtime/runtimetest.
 type runtime struct {
 	name, dir string
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
 	"orch/internal/atomicfile"
 	"orch/internal/wake"
 )
@@ -23,14 +23,14 @@ func (k *Keeper) replacedAt(id string, generation uint64) time.Time {
 }
 
 // remember replaces the replacements; k.mu is held.
-func (k *Keeper) remember(all ordered.Replacements) {
+func (k *Keeper) remember(all volumeorders.Replacements) {
 	if !slices.Equal(all, k.replacements) {
 		k.replacements = all
 		k.unsaved.Set()
 	}
 }
 
-func loadReplacements(file string) (all ordered.Replacements, err error) {
+func loadReplacements(file string) (all volumeorders.Replacements, err error) {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

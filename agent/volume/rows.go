@@ -5,16 +5,16 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
 )
 
-func (k *Keeper) rows(orders *api.VolumeOrders) ordered.Rows {
-	return ordered.Rows{Node: k.cfg.NodeID, All: orders.GetVolumes()}
+func (k *Keeper) rows(orders *api.VolumeOrders) volumeorders.Rows {
+	return volumeorders.Rows{Node: k.cfg.NodeID, All: orders.GetVolumes()}
 }
 
 // generationIn finds a generation of a managed volume in a list of volumes, or returns nil. An earlier release may have
 // created it under another name, beside an unowned one: its tasks have been writing to that, so it comes first.
-func generationIn(r ordered.Rows, found []task.Volume, id string, generation uint64) (is *task.Volume) {
+func generationIn(r volumeorders.Rows, found []task.Volume, id string, generation uint64) (is *task.Volume) {
 	if former, named := formerIn(r, found, id, generation); named {
 		return former
 	}
@@ -28,7 +28,7 @@ func generationIn(r ordered.Rows, found []task.Volume, id string, generation uin
 
 // formerIn reports whether a generation is a volume from before the cluster, and returns that as an unowned volume, or
 // nil if it is absent. The list stays as it is, so that nothing purges the volume.
-func formerIn(r ordered.Rows, found []task.Volume, id string, generation uint64) (is *task.Volume, named bool) {
+func formerIn(r volumeorders.Rows, found []task.Volume, id string, generation uint64) (is *task.Volume, named bool) {
 	name := r.Former(id, generation, func(name string) bool { return at(found, name) != nil })
 	if v := at(found, name); name != "" && v != nil {
 		is = &task.Volume{

@@ -14,7 +14,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
 	"orch/internal/wake"
 )
 
@@ -86,7 +86,7 @@ func list(ctx context.Context, s *store) ([]task.Volume, error) {
 
 // holdings returns the managed and the unowned volumes of a runtime, and those of its rows' external and former
 // volumes and folders that exist, sorted.
-func (k *Keeper) holdings(ctx context.Context, s *store, r ordered.Rows) (all []holding, err error) {
+func (k *Keeper) holdings(ctx context.Context, s *store, r volumeorders.Rows) (all []holding, err error) {
 	found, err := list(ctx, s)
 	if err != nil {
 		return nil, err
@@ -110,11 +110,11 @@ func (k *Keeper) holdings(ctx context.Context, s *store, r ordered.Rows) (all []
 		}
 	}
 	for _, row := range r.All {
-		if row.Runtime != s.Name() || ordered.IsManaged(row) && row.Former == "" && len(row.Formerly) == 0 {
+		if row.Runtime != s.Name() || volumeorders.IsManaged(row) && row.Former == "" && len(row.Formerly) == 0 {
 			continue
 		}
 		v := at(found, row.Name())
-		if ordered.IsManaged(row) {
+		if volumeorders.IsManaged(row) {
 			v, _ = formerIn(r, found, row.Id, row.Generation)
 		} else if row.Kind == api.VolumeFolder {
 			if v, err = folderOf(ctx, s, row); err != nil {
@@ -151,7 +151,7 @@ func (k *Keeper) examine(ctx context.Context, s *store, row *api.Volume, v *task
 	h := holding{folder: v.Folder, HostVolume: &api.HostVolume{
 		Id: row.Id, Kind: row.Kind, Generation: row.Generation, Runtime: s.Name(), Place: v.Place,
 	}}
-	if ordered.IsManaged(row) {
+	if volumeorders.IsManaged(row) {
 		h.Unowned, h.OnRemove = v.Unowned, v.OnRemove
 	}
 	if v.Folder == "" {

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/agent/logarchive"
+	"orch/agent/logs/logarchive"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/wake"

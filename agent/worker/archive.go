@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	"orch/agent/logarchive"
+	"orch/agent/logs/logarchive"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/wake"
 )
 
-// When logs are archived, and why, is in agent/logarchive/DESIGN.md.
+// When logs are archived, and why, is in agent/logs/logarchive/DESIGN.md.
 const (
 	archiveTimeout = 2 * time.Minute // for one attempt, including the wait for its turn
 	keptTail       = 5000            // lines of a log that can't be archived whole

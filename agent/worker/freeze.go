@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"orch/agent/freeze"
+	"orch/agent/backup/freeze"
 	"orch/agent/health"
 	"orch/agent/task"
 	"orch/engine/api"

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"orch/agent/freeze"
+	"orch/agent/backup/freeze"
 	"orch/agent/health"
 	"orch/agent/task"
 	"orch/agent/worker"

@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/agent/logarchive"
-	"orch/agent/logfilter"
+	"orch/agent/logs/logarchive"
+	"orch/agent/logs/logfilter"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/timeline"

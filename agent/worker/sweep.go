@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"orch/agent/logarchive"
+	"orch/agent/logs/logarchive"
 	"orch/agent/task"
 	"orch/engine/api"
 )

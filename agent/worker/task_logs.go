@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"orch/agent/logarchive"
-	"orch/agent/logfilter"
+	"orch/agent/logs/logarchive"
+	"orch/agent/logs/logfilter"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/wake"

@@ -6,11 +6,11 @@ import (
 	"maps"
 	"sync"
 
-	"orch/agent/freeze"
-	"orch/agent/locks"
-	"orch/agent/logarchive"
+	"orch/agent/backup/freeze"
+	"orch/agent/logs/logarchive"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/locks"
 	"orch/internal/wake"
 )
 

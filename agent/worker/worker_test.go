@@ -15,7 +15,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/agent/logarchive"
+	"orch/agent/logs/logarchive"
 	"orch/agent/task"
 	"orch/agent/worker"
 	"orch/engine/api"

@@ -4,12 +4,12 @@ import (
 	"os"
 
 	"orch/agent"
+	"orch/agent/backup/localcopy"
 	"orch/agent/dataplane/proxy"
 	"orch/agent/dataplane/wireguard"
 	"orch/agent/detached"
-	"orch/agent/process"
-	"orch/agent/taskcopy"
-	"orch/agent/volume/snapshot"
+	"orch/agent/runtime/process"
+	"orch/agent/tunnel/taskcopy"
 	"orch/agent/volume/transfer"
 	"orch/cmd/internal/daemon"
 )
@@ -27,8 +27,8 @@ func runNodeChild() bool {
 	if transfer.Is(os.Args) {
 		transfer.Main()
 	}
-	if snapshot.Is(os.Args) {
-		snapshot.Main()
+	if localcopy.Is(os.Args) {
+		localcopy.Main()
 	}
 	if agent.IsWatchdog(os.Args) {
 		agent.WatchdogMain()

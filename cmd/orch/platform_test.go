@@ -29,7 +29,7 @@ var linuxOnly = []string{
 }
 
 // bothEnds lists the exceptions: commands use the other end of these protocols. The node's end is in files for Linux.
-var bothEnds = []string{"orch/agent/taskcopy", "orch/agent/tunnel"}
+var bothEnds = []string{"orch/agent/tunnel/taskcopy", "orch/agent/tunnel"}
 
 func TestLayoutOnMacOS(t *testing.T) {
 	list := exec.Command("go", "list", "-deps", ".")

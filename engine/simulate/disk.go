@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
 	"orch/engine/state"
 )
 
@@ -38,7 +38,7 @@ type Copy struct {
 type disk struct {
 	copies   map[location]*Copy
 	free     uint64 // bytes
-	replaced ordered.Replacements
+	replaced volumeorders.Replacements
 }
 
 // location identifies a copy on its disk. Folders have no runtime.
@@ -86,7 +86,7 @@ func (w *World) create(host string, at location, id string, generation uint64) *
 
 // createFor puts an empty copy of a row's volume on a disk.
 func (w *World) createFor(host string, row *api.Volume, generation uint64) *Copy {
-	if at := locateRow(row, generation); !ordered.IsManaged(row) || at.name == row.Former {
+	if at := locateRow(row, generation); !volumeorders.IsManaged(row) || at.name == row.Former {
 		return w.create(host, at, "", 0)
 	}
 	c := w.create(host, locateRow(row, generation), row.Id, generation)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"orch/engine/api"
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
 	"orch/engine/state"
 )
 
@@ -50,8 +50,8 @@ func (a *agent) former(w *World, id string, generation uint64) *Copy {
 	return named(a.rows().Former(id, generation, func(name string) bool { return named(name) != nil }))
 }
 
-func (a *agent) rows() ordered.Rows {
-	return ordered.Rows{Node: a.node, All: a.keeper.orders.GetVolumes()}
+func (a *agent) rows() volumeorders.Rows {
+	return volumeorders.Rows{Node: a.node, All: a.keeper.orders.GetVolumes()}
 }
 
 // refuse returns why a task can't have a mount, whose Copy is nil if it is absent; or "".
@@ -85,7 +85,7 @@ func (a *agent) refuse(w *World, u Use, generation uint64, held bool) string {
 // isGone reports whether the data of a row isn't in a copy, which is nil if it is absent.
 func isGone(row *api.Volume, c *Copy) bool {
 	if c == nil {
-		return ordered.IsGone(row, nil)
+		return volumeorders.IsGone(row, nil)
 	}
-	return ordered.IsGone(row, c.held(row.Id, row.Kind, row.Runtime))
+	return volumeorders.IsGone(row, c.held(row.Id, row.Kind, row.Runtime))
 }

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
 	"orch/engine/state"
 	"orch/engine/volume"
 )
@@ -118,7 +118,7 @@ func (a *agent) purge(w *World) {
 	for _, c := range d.sorted() {
 		at := location{c.runtime, c.Name}
 		if c.filledBy != "" && rows.First(func(v *api.Volume) bool {
-			isMoved := !ordered.IsManaged(v) && v.Operation.GetId() == c.filledBy
+			isMoved := !volumeorders.IsManaged(v) && v.Operation.GetId() == c.filledBy
 			return v.NodeId == a.node && (!v.InTrash() || isMoved) && locateRow(v, v.Generation) == at
 		}) != nil {
 			c.filledBy = ""
@@ -159,7 +159,7 @@ func (a *agent) report(w *World) *api.VolumeReport {
 		}
 	}
 	for _, row := range k.orders.Volumes {
-		if c := d.copies[locateRow(row, 0)]; c != nil && !ordered.IsManaged(row) {
+		if c := d.copies[locateRow(row, 0)]; c != nil && !volumeorders.IsManaged(row) {
 			r.Held = append(r.Held, c.held(row.Id, row.Kind, row.Runtime))
 		} else if c := a.former(w, row.Id, row.Generation); c != nil {
 			h := c.held(row.Id, row.Kind, row.Runtime)

@@ -8,14 +8,16 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/release"
 	"orch/engine/control/scale"
-	"orch/engine/control/snapshot"
 	"orch/engine/state"
 	"orch/engine/volume"
 	"orch/engine/volume/operation"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // volumeLoops are the leader's loops for volumes, as engine/lead.go lists them.
-var volumeLoops = []func(state.View, time.Time) ([]*api.Command, time.Time){volume.Next, operation.Next, snapshot.Next}
+var volumeLoops = []func(state.View, time.Time) ([]*api.Command, time.Time){
+	volume.Next, operation.Next, volumesnapshot.Next,
+}
 
 // tend runs each of the volumeLoops once, if the cluster has volumes or has yet to record them, then those for
 // backups, the one that wakes services, and the expiry of stacks.

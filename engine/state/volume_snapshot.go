@@ -7,8 +7,8 @@ import (
 	"orch/engine/spec"
 )
 
-// What Apply records about the snapshots of rollouts (package engine/control/snapshot). Tasks are forgotten, and a loop
-// may miss their states, so the evidence against a restore is noted in the entry that brings it.
+// What Apply records about the snapshots of rollouts (package engine/volume/volumesnapshot). Tasks are forgotten, and a
+// loop may miss their states, so the evidence against a restore is noted in the entry that brings it.
 
 // SnapshotOf returns what a row is a snapshot of, or nil if it isn't one.
 func SnapshotOf(row *api.Volume) *api.ReleaseSnapshot { return row.GetTrash().GetSnapshot() }

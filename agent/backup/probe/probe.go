@@ -9,9 +9,9 @@ import (
 	"os"
 	"time"
 
-	"orch/agent/locks"
 	"orch/engine/api"
 	"orch/engine/api/repository"
+	"orch/internal/locks"
 	"orch/internal/restic"
 )
 

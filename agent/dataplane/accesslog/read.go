@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"orch/agent/logfile"
+	"orch/agent/logs/logfile"
 	"orch/agent/task"
 )
 

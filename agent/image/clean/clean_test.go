@@ -72,7 +72,8 @@ func TestNextIsTheOldestThatIsDue(t *testing.T) {
 	})
 }
 
-// node has a Docker in which each image takes 30 % of the disk, if it is small. agent/docker tests the real one.
+// node has a Docker in which each image takes 30 % of the disk, if it is small. agent/runtime/docker tests the real
+// one.
 type node struct {
 	Cleaner
 	images      []Image

@@ -14,9 +14,9 @@ import (
 	"slices"
 	"sync"
 
-	"orch/agent/locks"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/locks"
 	"orch/internal/wake"
 )
 

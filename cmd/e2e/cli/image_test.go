@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"orch/agent/registrytest"
-	"orch/agent/runtimetest"
+	"orch/agent/image/registrytest"
+	"orch/agent/runtime/runtimetest"
 	"orch/cmd/e2e"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"orch/agent/taskcopy"
+	"orch/agent/tunnel/taskcopy"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
 	"orch/cmd/internal/tunnels"

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/control/snapshot"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // RollbackWithData is like Rollback, and also takes volumes back to their snapshots from before the releases that are
@@ -43,7 +43,7 @@ func (b *Builder) RollbackWithData(
 	}
 	d.Release.CausePhrase, d.switched = phrase.RollbackData(target), &api.ChangeVolumes{}
 	for _, snap := range d.Snapshots {
-		d.switched.Put = append(d.switched.Put, snapshot.Switch(v, snap, by, now)...)
+		d.switched.Put = append(d.switched.Put, volumesnapshot.Switch(v, snap, by, now)...)
 	}
 	return d, nil
 }
@@ -113,7 +113,7 @@ func (a *absence) oldest(v state.View, target *api.Release) (snaps []*api.Volume
 	for _, volume := range target.Spec.Volumes {
 		declared = append(declared, volume.Name)
 	}
-	for _, snap := range snapshot.Complete(v, target.Stack) {
+	for _, snap := range volumesnapshot.Complete(v, target.Stack) {
 		isOlder := func(c *api.Volume) bool { return isSameCopy(c, snap) }
 		isLive := func(c *api.Volume) bool { return !c.InTrash() && isSameCopy(c, snap) }
 		if n := snap.Trash.Snapshot.Release; n >= a.first && n <= a.last && state.IsNamed(snap, declared) &&
@@ -133,7 +133,7 @@ func isSameCopy(a, b *api.Volume) bool {
 // snapshotted returns the volumes of target that the rollouts of a release take snapshots of.
 func snapshotted(r, target *api.Release) (names []string) {
 	for _, step := range r.Steps {
-		if snapshot.IsRollback(r) || step.Action != api.ActionRollout && step.Action != api.ActionCreate {
+		if volumesnapshot.IsRollback(r) || step.Action != api.ActionRollout && step.Action != api.ActionCreate {
 			continue
 		}
 		for _, name := range spec.Find(r.Spec.Services, step.Service).GetUpdate().GetSnapshot() {

@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/control/snapshot"
 	"orch/engine/spec"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // missingSnapshots warns about the jobs that a release runs without the snapshot that a service behind them asks for.
 // Only a rollout takes one, and a service that stays the same has none. old may be nil.
 func missingSnapshots(old *api.StackSpec, r *api.Release) (warnings []string) {
-	if snapshot.IsRollback(r) {
+	if volumesnapshot.IsRollback(r) {
 		return nil
 	}
 	isNew := func(s *api.ServiceSpec) bool {
@@ -22,12 +22,12 @@ func missingSnapshots(old *api.StackSpec, r *api.Release) (warnings []string) {
 	isTaken := func(volume, job string) bool {
 		return slices.ContainsFunc(r.Spec.Services, func(s *api.ServiceSpec) bool {
 			return slices.Contains(s.GetUpdate().GetSnapshot(), volume) && isNew(s) &&
-				slices.Contains(snapshot.JobsBefore(r.Spec, s), job)
+				slices.Contains(volumesnapshot.JobsBefore(r.Spec, s), job)
 		})
 	}
 	for _, svc := range r.Spec.Services {
 		for _, volume := range svc.GetUpdate().GetSnapshot() {
-			for _, job := range snapshot.JobsBefore(r.Spec, svc) {
+			for _, job := range volumesnapshot.JobsBefore(r.Spec, svc) {
 				if isNew(spec.Find(r.Spec.Services, job)) && !isTaken(volume, job) {
 					warnings = append(warnings, fmt.Sprintf("warning: job %q runs without a snapshot of volume %q: "+
 						"only a rollout of service %q takes one, and that service doesn't change. Change it too, as "+

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/control/snapshot"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // The part of tasks in the snapshots of rollouts: none of the new version starts before them, and none writes while the
@@ -14,7 +14,7 @@ import (
 
 // awaitsSnapshot returns why a task may not start yet because of a snapshot, or nil.
 func (s *service) awaitsSnapshot(t *api.Task) *api.Wait {
-	why := snapshot.HoldsTask(s.view, s.svc, t)
+	why := volumesnapshot.HoldsTask(s.view, s.svc, t)
 	if why == nil && s.takesDataBack() {
 		why = s.awaitsOutgoing()
 	}
@@ -27,14 +27,15 @@ func (s *service) awaitsSnapshot(t *api.Task) *api.Wait {
 // dataFacts is what a plan has looked up about its stack's data.
 type dataFacts struct {
 	known     bool
-	rewinding []*api.Volume // see snapshot.Rewinding
+	rewinding []*api.Volume // see volumesnapshot.Rewinding
 	goesBack  bool          // an operator's rollback with data is under way
 }
 
 func (s *service) data() *dataFacts {
 	if d := &s.dataFacts; !d.known && s.view.HasVolumes(s.svc.Stack) {
 		r := s.view.Release(s.svc.Stack, s.svc.Release)
-		d.rewinding, d.goesBack = snapshot.Rewinding(s.view, s.svc.Stack), state.TakesDataBack(r) && r.Outcome == ""
+		d.rewinding = volumesnapshot.Rewinding(s.view, s.svc.Stack)
+		d.goesBack = state.TakesDataBack(r) && r.Outcome == ""
 	}
 	s.dataFacts.known = true
 	return &s.dataFacts

@@ -4,9 +4,9 @@ import (
 	"strings"
 
 	"orch/engine/api"
-	"orch/engine/control/snapshot"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // awaitsTurn returns why a service may not start for the first time yet: its release has other
@@ -20,7 +20,7 @@ func (s *service) awaitsTurn() *api.Phrase {
 
 // AwaitsTurn returns why a service may not start for the first time yet, or nil if it may.
 func AwaitsTurn(v state.View, svc *api.Service) *api.Phrase {
-	if wait, _ := snapshot.HoldsJob(v, svc); wait != nil {
+	if wait, _ := volumesnapshot.HoldsJob(v, svc); wait != nil {
 		return wait
 	}
 	r := v.Release(svc.Stack, svc.Release)

@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/control/snapshot"
 	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // back restores the steps whose successors have been restored.
@@ -55,7 +55,7 @@ func (p *plan) back() {
 			need(next.Steps[i])
 		}
 	}
-	if !open && len(snapshot.Rewinding(p.view, p.r.Stack)) == 0 {
+	if !open && len(volumesnapshot.Rewinding(p.view, p.r.Stack)) == 0 {
 		p.out.Outcome, p.out.ReasonPhrase = api.OutcomeRolledBack, phrase.ReasonOf(p.r)
 		for _, s := range next.Steps {
 			if s.Kept {

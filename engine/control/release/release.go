@@ -16,11 +16,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/snapshot"
 	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // Plan returns the next change of the stack's release under way, or nil if there is nothing to do.
@@ -47,7 +47,7 @@ func Plan(
 		p.forward(changed)
 	}
 	if p.out.Outcome != "" && p.out.Outcome != api.OutcomeSucceeded {
-		p.out.ReasonPhrase = snapshot.Explain(v, r, p.out.ReasonPhrase)
+		p.out.ReasonPhrase = volumesnapshot.Explain(v, r, p.out.ReasonPhrase)
 	}
 	if len(p.out.Steps) == 0 && p.out.Outcome == "" && p.out.Phase == "" {
 		return nil, p.wake
@@ -304,7 +304,7 @@ func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
 	if s.Action == api.ActionRollout {
 		return api.StepDone, nil // changed back before the rollout started
 	}
-	if _, why := snapshot.HoldsJob(p.view, svc); why != nil {
+	if _, why := volumesnapshot.HoldsJob(p.view, svc); why != nil {
 		return api.StepFailed, why
 	}
 	if p.takesDataBack() && slices.ContainsFunc(p.view.TasksOf(svc.Id), p.view.IsOutgoing) {

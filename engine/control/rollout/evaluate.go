@@ -11,10 +11,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/control/snapshot"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // healthyWithin bounds each wait for health, from the start of the container, in addition to the
@@ -80,7 +80,7 @@ func (s *step) evaluate(open *api.Op) (wake time.Time) {
 	case api.OpRun:
 		s.run(op, over)
 	case api.OpSnapshot:
-		if snapshot.Pending(s.view, s.r) == nil {
+		if volumesnapshot.Pending(s.view, s.r) == nil {
 			over(true, "")
 		}
 	default:

@@ -2,8 +2,8 @@ package rollout
 
 import (
 	"orch/engine/api"
-	"orch/engine/control/snapshot"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // loseSnapshot fails a rollout that can't have its snapshot, and reports whether it did. That may turn out after its
@@ -12,7 +12,7 @@ func (s *step) loseSnapshot() bool {
 	if len(s.r.Journal) < 2 {
 		return false // the op comes first, so that the journal shows what has failed
 	}
-	why := snapshot.Failure(s.view, s.r)
+	why := volumesnapshot.Failure(s.view, s.r)
 	if why != nil {
 		s.load()
 		s.abort(phrase.Text(why))
@@ -24,6 +24,6 @@ func (s *step) loseSnapshot() bool {
 // being rolled back waits for that itself.
 func (s *step) awaitsData(op *api.Op) bool {
 	return s.r.Phase == api.PhaseRollback && op.Kind == api.OpSucceed &&
-		len(snapshot.Rewinding(s.view, s.svc.Stack)) > 0 &&
+		len(volumesnapshot.Rewinding(s.view, s.svc.Stack)) > 0 &&
 		s.view.Underway(s.svc.Stack).GetPhase() != api.PhaseRollback
 }

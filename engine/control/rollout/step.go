@@ -12,11 +12,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/control/snapshot"
 	"orch/engine/spec"
 	"orch/engine/spec/hours"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/volumesnapshot"
 )
 
 // World is what a rollout depends on beside the state.
@@ -198,7 +198,7 @@ func (s *step) next(journal []*api.Op) (*api.Op, error) {
 		return &api.Op{Kind: api.OpBegin, Engine: true}, nil
 	}
 	if len(journal) == 1 {
-		if op := snapshot.Op(s.view, s.r, IsPlain(s.r.Policy)); op != nil {
+		if op := volumesnapshot.Op(s.view, s.r, IsPlain(s.r.Policy)); op != nil {
 			return op, nil
 		}
 	}
@@ -359,7 +359,7 @@ func (s *step) fail(op *api.Op) {
 			s.out.Outcome = api.OutcomeFailed
 		}
 		// The old version may be failing on the new data.
-		s.out.ReasonPhrase = snapshot.Explain(s.view, s.view.Release(s.svc.Stack, s.r.Release),
+		s.out.ReasonPhrase = volumesnapshot.Explain(s.view, s.view.Release(s.svc.Stack, s.r.Release),
 			phrase.RollbackFailed(phrase.ReasonOf(op)))
 	case op.Policy == api.OnFailureContinue || s.r.From == nil:
 		s.out.Outcome = api.OutcomeFailed

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/control/snapshot"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/volume/volumesnapshot"
 	"orch/internal/span"
 )
 
@@ -43,7 +43,7 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	s := &step{view: v, r: r, svc: svc, now: now, out: &api.RolloutAdvance{}}
 	s.load()
 	switch {
-	case r.Phase == api.PhaseRollback && len(snapshot.Rewinding(v, stack)) > 0:
+	case r.Phase == api.PhaseRollback && len(volumesnapshot.Rewinding(v, stack)) > 0:
 		what = "stopping the tasks that write, and restoring the snapshot of their data"
 	case op.EndedAt != nil:
 		what, since, until = "starting the next step", op.EndedAt, nil

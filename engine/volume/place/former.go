@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/api/ordered"
+	"orch/engine/api/volumeorders"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
@@ -24,7 +24,7 @@ func (l *Ledger) offer(stack string, d spec.Data) {
 	for _, n := range l.view.Nodes() {
 		i := slices.IndexFunc(d.Formerly, func(name string) bool {
 			return spec.ListsVolume(n, name) &&
-				ordered.Rows{Node: n.Id, All: l.view.VolumesAt(n.Id)}.Adopter(name) == nil
+				volumeorders.Rows{Node: n.Id, All: l.view.VolumesAt(n.Id)}.Adopter(name) == nil
 		})
 		if i < 0 {
 			continue

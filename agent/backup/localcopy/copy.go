@@ -1,0 +1,159 @@
+// Package localcopy makes local copies of volumes as they were at one moment, and manages those that backups read.
+//
+// Passes run in child processes. So a program that uses a Copy, also a test, must call Main first if Is returns true.
+package localcopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"orch/agent/volume/child"
+	"orch/agent/volume/copier"
+)
+
+// Copy is a copy of a folder on the same host. Its methods must not be called concurrently.
+type Copy struct {
+	From string
+	// To is made equal to From, whatever it contains, and gets its owner and mode. It is created if necessary.
+	To string
+	// Memory is a folder for what is kept between passes. It is created if necessary. Without it, each pass reads all.
+	Memory string
+	// Durable makes Finish and Take return only when the copy is on disk. That is no part of Take's pause.
+	Durable  bool
+	Progress func(done, size uint64) // may be nil
+
+	store *Store // that keeps it for backups, or nil
+}
+
+// Stats is the result of a pass.
+type Stats = copier.Stats
+
+const (
+	// warmPasses is the most passes that Warm runs.
+	warmPasses = 5
+	// quickPass is the duration of a pass during which too little changes to be worth another.
+	quickPass = 250 * time.Millisecond
+)
+
+// isWorthRepeating reports whether another pass is likely to leave less for the last one. before is the duration of the
+// previous pass, or 0.
+func isWorthRepeating(s Stats, took, before time.Duration) bool {
+	return s.Read+s.Cloned > 0 && took > quickPass && (before == 0 || took < before*3/4)
+}
+
+// Warm copies while tasks may write, at a low priority, and repeats that while the passes get shorter. It fails if the
+// disk has no room for the copy.
+func (c Copy) Warm(ctx context.Context) error {
+	var before time.Duration
+	for i := range warmPasses {
+		began := time.Now()
+		j := job{Kind: warm, CheckRoom: i == 0, Sync: c.Durable}
+		stats, err := c.run(ctx, j, nil)
+		if isNoRoom(err) && c.store != nil && c.store.makeRoom(ctx) {
+			stats, err = c.run(ctx, j, nil)
+		}
+		took := time.Since(began)
+		if err != nil || !isWorthRepeating(stats, took, before) {
+			return err
+		}
+		before = took
+	}
+	return nil
+}
+
+// Finish runs the last pass. It fails if anything writes to From meanwhile.
+func (c Copy) Finish(ctx context.Context) (Stats, error) {
+	stats, err := c.run(ctx, job{Kind: last}, nil)
+	if err == nil {
+		err = c.complete(ctx)
+	}
+	return stats, err
+}
+
+// run does a job in a child process. ready, if set, is called once that has started.
+func (c Copy) run(ctx context.Context, j job, ready func() error) (Stats, error) {
+	if c.Memory != "" {
+		if err := removeDurably(c.mark()); err != nil {
+			return Stats{}, err
+		}
+	}
+	j.From, j.To, j.Memory = c.From, c.To, c.Memory
+	call := child.Call{Name: arg, Kind: j.Kind, Job: j, Ready: ready}
+	if c.Progress != nil {
+		call.Progress = func(s Stats) { c.Progress(s.Done, s.Size) }
+	}
+	stats, err := child.Run(ctx, call)
+	switch {
+	case isNoRoom(err) && c.store != nil:
+		err = fmt.Errorf(`%w; free some space, or back up without a snapshot: consistency = "live", or dump(...)`, err)
+	case isNoRoom(err):
+		err = fmt.Errorf("%w; free some space and try again", err)
+	}
+	return stats, err
+}
+
+// mark returns the path of the file that exists from the end of a last pass until the next pass. It has the id of the
+// boot that the copy doesn't outlast, or anyBoot.
+func (c Copy) mark() string { return filepath.Join(c.Memory, "complete") }
+
+// complete ends a last pass that has succeeded.
+func (c Copy) complete(ctx context.Context) error {
+	valid := bootID()
+	if c.Durable {
+		if _, err := c.run(ctx, job{Kind: flush, Sync: true}, nil); err != nil {
+			return err
+		}
+		valid = anyBoot
+	}
+	if c.Memory == "" {
+		return nil
+	}
+	return os.WriteFile(c.mark(), []byte(valid), 0o600)
+}
+
+// Check returns an error unless To still has the result of Finish or Take. Call it before reading a copy that an
+// earlier step has made: since then, the Store may have deleted it, or the host may have lost power. It needs Memory.
+func (c Copy) Check() error {
+	valid, err := os.ReadFile(c.mark())
+	if err == nil {
+		_, err = os.Stat(c.To)
+	}
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return errors.New("the local snapshot is incomplete, or was deleted to free space: start the backup again")
+	case err != nil:
+		return fmt.Errorf("cannot check the local snapshot: %w", err)
+	case string(valid) != anyBoot && string(valid) != bootID():
+		return errors.New("the host has restarted since the local snapshot was taken: start the backup again")
+	}
+	return nil
+}
+
+// anyBoot is the content of the mark of a durable copy.
+const anyBoot = "durable"
+
+func bootID() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without /proc, no child process starts
+	return "boot " + string(id)
+}
+
+// removeDurably removes a mark. One that would be valid after a power cut must not come back.
+func removeDurably(mark string) error {
+	valid, _ := os.ReadFile(mark)
+	if err := os.Remove(mark); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if string(valid) != anyBoot {
+		return nil
+	}
+	dir, err := os.Open(filepath.Dir(mark))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return dir.Sync()
+}

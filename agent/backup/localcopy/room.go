@@ -1,0 +1,99 @@
+package localcopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"orch/agent/volume/child"
+	"orch/agent/volume/copier"
+	"orch/internal/bytesize"
+)
+
+// disk is the size and the free space of a file system, in bytes.
+type disk struct{ size, free uint64 }
+
+func diskOf(path string) (disk, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(path, &st); err != nil {
+		return disk{}, fmt.Errorf("cannot measure the free space of %q: %w", path, err)
+	}
+	return disk{size: st.Blocks * uint64(st.Frsize), free: st.Bavail * uint64(st.Frsize)}, nil
+}
+
+// maxReserve is the most space that a snapshot leaves to tasks. On a small disk, it leaves a twentieth.
+const maxReserve = 5 << 30
+
+func (d disk) reserve() uint64 { return min(d.size/20, maxReserve) }
+
+// hasPlenty reports whether a disk has room for copies that nothing needs now.
+func (d disk) hasPlenty() bool { return d.free >= min(d.size/5, 20*maxReserve) }
+
+// noRoom is the error of a pass that would use up the reserve. Another one may succeed once space was freed.
+type noRoom struct{ dir, why string }
+
+func (e noRoom) Error() string        { return "the disk of " + e.dir + hasNoRoom + e.why }
+func (e noRoom) Is(target error) bool { return target == child.ErrTransient }
+
+const hasNoRoom = " has no room for the snapshot: "
+
+// isNoRoom reports whether a child process has failed with noRoom, and not by being killed.
+func isNoRoom(err error) bool {
+	return errors.Is(err, child.ErrTransient) && strings.Contains(err.Error(), hasNoRoom)
+}
+
+// perFile is the space that an entry takes besides its data: its inode, its name and the rest of its last block.
+const perFile = 4 << 10
+
+// checkRoom fails if making one folder equal to another would use up the reserve.
+func checkRoom(ctx context.Context, from, to string) error {
+	d, err := diskOf(to)
+	if err != nil {
+		return err
+	}
+	cloned := copier.CanClone(from, to)
+	space := func(dir string) (uint64, error) {
+		s, err := copier.Measure(ctx, dir)
+		if cloned {
+			return s.Files * perFile / 4, err
+		}
+		return s.Size + s.Files*perFile, err
+	}
+	need, err := space(from)
+	if err != nil || need+d.reserve() <= d.free {
+		return err
+	}
+	has, _ := space(to) // what it couldn't measure counts as missing
+	if need -= min(need, has); need+d.reserve() <= d.free {
+		return nil
+	}
+	return noRoom{to, fmt.Sprintf("it needs %s and leaves %s to tasks, but only %s is free",
+		format(need), format(d.reserve()), format(d.free))}
+}
+
+func format(bytes uint64) string { return bytesize.Format(int64(bytes)) }
+
+// guardInterval is how many bytes a pass may write between two looks at the free space.
+const guardInterval = 2 << 20
+
+// roomGuard ends a pass that reaches the reserve, as the volume or anything else may grow meanwhile.
+type roomGuard struct {
+	dir  string
+	next uint64
+}
+
+func (g *roomGuard) check(s Stats) error {
+	written := s.Sent + s.Files*perFile
+	if written < g.next {
+		return nil
+	}
+	g.next = written + guardInterval
+	d, err := diskOf(g.dir)
+	if err != nil || d.free >= d.reserve() {
+		return err
+	}
+	return noRoom{g.dir, "the last " + format(d.reserve()) + " is left to tasks"}
+}

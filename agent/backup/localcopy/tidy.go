@@ -1,0 +1,137 @@
+package localcopy
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"orch/agent/volume/copier"
+	"orch/engine/api"
+	"orch/internal/wake"
+)
+
+const (
+	// maxIdle is how long a copy that no backup uses is kept. It outlasts the interval of weekly backups.
+	maxIdle = 8 * 24 * time.Hour
+	// tidyInterval is how often the free space is checked while there are copies.
+	tidyInterval = 10 * time.Second
+	// resumeTimeout is how long after the agent's start a backup may continue with the copy of its earlier steps.
+	resumeTimeout = 2 * time.Minute
+)
+
+// Run deletes the copies that aren't worth their space until ctx ends.
+func (s *Store) Run(ctx context.Context) {
+	started, logged := time.Now(), ""
+	for ctx.Err() == nil {
+		orders, replaced := s.Orders()
+		kept, err := s.tidy(ctx, func(name string, wasUsed bool) bool {
+			return s.isUnwanted(name, orders, !wasUsed && time.Since(started) < resumeTimeout)
+		})
+		if err != nil && ctx.Err() == nil && err.Error() != logged {
+			logged = err.Error()
+			s.Logger.Warn("cannot delete a local snapshot that is no longer needed", "error", err)
+		}
+		var again <-chan time.Time
+		if kept {
+			again = time.After(wake.Aligned(tidyInterval))
+		}
+		select {
+		case <-ctx.Done():
+		case <-replaced:
+		case <-s.released.C():
+		case <-again:
+		}
+	}
+}
+
+// makeRoom deletes all copies that no backup is using, and reports whether there were any.
+func (s *Store) makeRoom(ctx context.Context) (made bool) {
+	_, _ = s.tidy(ctx, func(string, bool) bool { // Run reports what can't be deleted
+		made = true
+		return true
+	})
+	return made
+}
+
+// tidy deletes the idle copies that isUnwanted selects, the least recently used first, and reports whether any may be
+// left. wasUsed says that a backup has used the copy since the agent started.
+func (s *Store) tidy(ctx context.Context, isUnwanted func(name string, wasUsed bool) bool) (kept bool, failed error) {
+	s.tidying.Lock()
+	defer s.tidying.Unlock()
+	entries, err := os.ReadDir(s.Dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	slices.SortFunc(entries, func(a, b os.DirEntry) int { return s.usedAt(a.Name()).Compare(s.usedAt(b.Name())) })
+	failed = errors.Join(err, s.purge(ctx))
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), discarded) {
+			continue
+		}
+		var err error
+		s.mu.Lock()
+		busy, known := s.busy[e.Name()]
+		unwanted := !busy && isUnwanted(e.Name(), known)
+		if unwanted {
+			err = s.discard(filepath.Join(s.Dir, e.Name()))
+		}
+		s.mu.Unlock()
+		if unwanted { // the space that this frees may save the next copy
+			failed = errors.Join(failed, err, s.purge(ctx))
+		}
+	}
+	return len(entries) > 0, failed
+}
+
+// usedAt returns when a backup last used an entry, or the zero time if its folder is gone.
+func (s *Store) usedAt(name string) time.Time {
+	info, err := os.Stat(filepath.Join(s.Dir, name))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// isUnwanted reports whether an entry should be deleted. mayResume says that a backup may be about to ask for it.
+func (s *Store) isUnwanted(name string, orders *api.VolumeOrders, mayResume bool) bool {
+	isHere := func(v *api.Volume) bool { return entryOf(v) == name && v.NodeId == s.NodeID && !v.InTrash() }
+	if orders != nil && !slices.ContainsFunc(orders.Volumes, isHere) || time.Since(s.usedAt(name)) > maxIdle {
+		return true
+	}
+	d, err := diskOf(filepath.Join(s.Dir, name))
+	return err == nil && !d.hasPlenty() && !mayResume
+}
+
+// purge deletes the entries that were discarded.
+func (s *Store) purge(ctx context.Context) error {
+	entries, failed := os.ReadDir(s.Dir)
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), discarded) {
+			failed = errors.Join(failed, removeEntry(ctx, filepath.Join(s.Dir, e.Name())))
+		}
+	}
+	return failed
+}
+
+func removeEntry(ctx context.Context, entry string) error {
+	paths := []string{entry}
+	if target, err := os.Readlink(entry); err == nil {
+		if !strings.HasPrefix(filepath.Base(target), besideDocker) {
+			return os.Remove(entry) // orch didn't create what it leads to
+		}
+		paths = []string{target, entry}
+	}
+	if err := copier.Clear(ctx, paths[0]); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	for _, path := range paths {
+		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,156 @@
+package docker
+
+import (
+	"archive/tar"
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/docker/docker/api/types/mount"
+
+	"orch/agent/runtime/taskfiles"
+	"orch/agent/task"
+	"orch/engine/api"
+)
+
+// user returns the task's user: that of its spec, or else that of its image.
+func (r *Runtime) user(t *task.Task) string {
+	if t.Spec.User != "" {
+		return t.Spec.User
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.images[t.Spec.Image].user
+}
+
+// writeFiles writes the task's files and returns their paths. They belong to the agent until giveFiles changes that.
+// Their folder stays the agent's, so a user of the host with the same id as the task's user can't read them.
+func (r *Runtime) writeFiles(t *task.Task) ([]string, error) {
+	return r.files.Write(t.ID, os.Geteuid(), os.Getegid(), t.Files)
+}
+
+// addFiles mounts the task's files, which are at paths. With SELinux, Docker has to label them for this container,
+// which only its older syntax for mounts can request. The paths of bind() are never labelled: the host may need theirs.
+func addFiles(q *request, t *task.Task, paths []string, is traits) error {
+	for i, f := range t.Files {
+		switch target := taskfiles.Path(f); {
+		case !is.selinux:
+			q.host.Mounts = append(q.host.Mounts,
+				mount.Mount{Type: mount.TypeBind, Source: paths[i], Target: target, ReadOnly: !f.Writable})
+		case strings.Contains(target, ":"):
+			return fmt.Errorf("cannot label file %q for SELinux, as its path %q has a colon: choose another path",
+				f.Name, target)
+		case f.Writable:
+			q.host.Binds = append(q.host.Binds, paths[i]+":"+target+":rw,Z")
+		default:
+			q.host.Binds = append(q.host.Binds, paths[i]+":"+target+":ro,Z")
+		}
+	}
+	return nil
+}
+
+// labelScratch has Docker label the writable binds of a scratch task for SELinux, as it does volumes. They are all
+// folders of orch.
+func labelScratch(q *request) {
+	q.host.Mounts = slices.DeleteFunc(q.host.Mounts, func(m mount.Mount) bool {
+		own := m.Type == mount.TypeBind && !m.ReadOnly && !strings.Contains(m.Source+m.Target, ":")
+		if own {
+			q.host.Binds = append(q.host.Binds, m.Source+":"+m.Target+":rw,z")
+		}
+		return own
+	})
+}
+
+// explainMount adds a hint to an error of Docker Desktop about one of a task's files, which are at paths.
+func explainMount(err error, paths []string, is traits) error {
+	if !is.desktop || len(paths) == 0 || !strings.Contains(err.Error(), filepath.Dir(paths[0])) {
+		return err
+	}
+	return fmt.Errorf("secrets and configs are in %s, which Docker Desktop can't see: share it under Settings > "+
+		"Resources > File sharing, or use Docker Engine: %w", filepath.Dir(filepath.Dir(paths[0])), err)
+}
+
+// giveFiles makes the task's user the owner of its files, which are at paths. The created container has the
+// /etc/passwd to resolve a name.
+func (r *Runtime) giveFiles(ctx context.Context, t *task.Task, container string, paths []string, is traits) error {
+	if len(t.Files) == 0 {
+		return nil
+	}
+	if !is.canChown() {
+		if !is.podman {
+			return r.handOver(ctx, t, container, paths)
+		}
+		if i := slices.IndexFunc(t.Files, isPrivate); i >= 0 {
+			return r.keepForRoot(ctx, t, container, t.Files[i], is)
+		}
+		return nil
+	}
+	uid, gid, err := r.resolveUser(ctx, container, r.user(t))
+	if err != nil {
+		return err
+	}
+	for _, path := range paths {
+		if err := os.Lchown(path, uid, gid); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resolveUser returns the ids that "user[:group]" has in a container.
+func (r *Runtime) resolveUser(ctx context.Context, container, user string) (uid, gid int, err error) {
+	if uid, gid, err := api.Owner(cmp.Or(user, "0")); err == nil {
+		return uid, gid, nil
+	}
+	name, group, _ := strings.Cut(user, ":")
+	entry, err := r.lookup(ctx, container, "/etc/passwd", name)
+	if err != nil {
+		return 0, 0, err
+	}
+	if group != "" {
+		g, err := r.lookup(ctx, container, "/etc/group", group)
+		if err != nil {
+			return 0, 0, err
+		}
+		entry[3] = g[2]
+	}
+	uid, err1 := strconv.Atoi(entry[2])
+	gid, err2 := strconv.Atoi(entry[3])
+	if err1 != nil || err2 != nil {
+		return 0, 0, fmt.Errorf("the image has an invalid passwd entry for user %q", name)
+	}
+	return uid, gid, nil
+}
+
+// lookup returns the entry for a name in the passwd or group file of a container. A
+// number is returned as its own entry. The result has at least four fields.
+func (r *Runtime) lookup(ctx context.Context, container, file, name string) ([]string, error) {
+	none := fmt.Errorf("the image's %s has no %q", file, name)
+	if _, err := strconv.Atoi(name); err == nil {
+		return []string{name, "", name, "0"}, nil
+	}
+	body, _, err := r.docker.CopyFromContainer(ctx, container, file)
+	if absent(err) {
+		return nil, none
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	content := tar.NewReader(body)
+	if _, err := content.Next(); err != nil {
+		return nil, err
+	}
+	for lines := bufio.NewScanner(content); lines.Scan(); {
+		if fields := strings.Split(lines.Text(), ":"); len(fields) >= 4 && fields[0] == name {
+			return fields, nil
+		}
+	}
+	return nil, none
+}

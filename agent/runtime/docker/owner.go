@@ -1,0 +1,117 @@
+package docker
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"fmt"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
+
+	"orch/agent/runtime/taskfiles"
+	"orch/agent/task"
+	"orch/engine/api"
+)
+
+// setOwners gives the volumes that a created container mounts to the owners that they are declared with; volumes are
+// their names on this host. Docker itself gives a new volume the owner that the image has at that path, or root.
+func (r *Runtime) setOwners(ctx context.Context, t *task.Task, id string, volumes map[string]string) error {
+	owners := map[string]string{}
+	for _, v := range t.Volumes {
+		owners[v.Name] = v.Owner
+	}
+	for _, m := range t.Spec.Mounts {
+		if m.Type != api.MountVolume || m.ReadOnly || owners[m.Source] == "" {
+			continue
+		}
+		if err := r.setOwner(ctx, id, m.Target, volumes[m.Source], owners[m.Source]); err != nil {
+			return fmt.Errorf("cannot set the owner of volume %q to %s: %w", m.Source, owners[m.Source], r.plain(err))
+		}
+	}
+	return nil
+}
+
+// setOwner changes the owner of a volume's root folder, unless it is right. The API has one way to change a folder that
+// exists: to unpack an archive with an entry for it into the folder above. As that may be read-only in the task's own
+// container, it is done in another one, which is never started.
+func (r *Runtime) setOwner(ctx context.Context, id, path, volume, owner string) error {
+	uid, gid, err := api.Owner(owner)
+	if err != nil {
+		return err
+	}
+	folder, image, err := r.folder(ctx, id, path)
+	if err != nil || folder.Uid == uid && folder.Gid == gid {
+		return err
+	}
+	const target = "orch-volume"
+	folder.Name, folder.Uid, folder.Gid, folder.Uname, folder.Gname = target, uid, gid, "", ""
+	unlock, err := r.busy.Lock(ctx, "owner "+volume)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	m := mount.Mount{
+		Type: mount.TypeVolume, Source: volume, Target: "/" + target, VolumeOptions: &mount.VolumeOptions{NoCopy: true},
+	}
+	return r.withMount(ctx, chownerName(volume), image, m, func(id string) error { return r.unpack(ctx, id, folder) })
+}
+
+// withMount calls use with the id of a temporary container that has one mount and is never started.
+func (r *Runtime) withMount(ctx context.Context, name, image string, m mount.Mount, use func(id string) error) error {
+	if err := r.removeContainer(ctx, name); err != nil { // of an agent that was killed
+		return err
+	}
+	config := &container.Config{
+		Image: image, Entrypoint: []string{"never-started"}, Labels: map[string]string{labelCluster: r.cfg.Cluster},
+	}
+	host := &container.HostConfig{NetworkMode: "none", Mounts: []mount.Mount{m}}
+	made, err := r.docker.ContainerCreate(ctx, config, host, nil, nil, name)
+	if err != nil {
+		return err
+	}
+	defer r.removeContainer(context.WithoutCancel(ctx), name)
+	return use(made.ID)
+}
+
+// unpack makes Docker extract archive entries without content at the root of a container.
+func (r *Runtime) unpack(ctx context.Context, id string, entries ...*tar.Header) error {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	for _, e := range entries {
+		if err := w.WriteHeader(e); err != nil {
+			return err
+		}
+	}
+	if err := w.Close(); err != nil {
+		return err
+	}
+	return r.docker.CopyToContainer(ctx, id, "/", &b, container.CopyToContainerOptions{})
+}
+
+// folder returns the archive entry of a folder of a container, and the container's image.
+func (r *Runtime) folder(ctx context.Context, id, path string) (*tar.Header, string, error) {
+	is, err := r.docker.ContainerInspect(ctx, id)
+	if err != nil {
+		return nil, "", err
+	}
+	archive, _, err := r.docker.CopyFromContainer(ctx, id, path)
+	if err != nil {
+		return nil, "", err
+	}
+	defer archive.Close() // the rest isn't read
+	header, err := tar.NewReader(archive).Next()
+	return header, is.Image, err
+}
+
+// chownerName names the container in which a volume gets its owner.
+func chownerName(volume string) string { return "orch-owner-" + taskfiles.FolderName(volume) }
+
+// removeContainer deletes a container, if it exists.
+func (r *Runtime) removeContainer(ctx context.Context, name string) error {
+	err := r.docker.ContainerRemove(ctx, name, container.RemoveOptions{Force: true, RemoveVolumes: true})
+	if absent(err) {
+		return nil
+	}
+	return err
+}

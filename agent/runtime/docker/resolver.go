@@ -1,0 +1,56 @@
+package docker
+
+import (
+	"bufio"
+	"os"
+	"slices"
+	"strings"
+
+	"orch/agent/runtime/taskfiles"
+	"orch/agent/task"
+	"orch/engine/api"
+)
+
+const resolvConf = "/etc/resolv.conf"
+
+// withResolver returns t with a resolv.conf that names the data plane's DNS server,
+// which listens on the host's address in t's first network. Docker's resolver is not
+// used, as it answers its own names first and forwards nothing on internal networks.
+// Without that server, or if the task declares its own resolv.conf, t is returned
+// unchanged.
+func (r *Runtime) withResolver(t *task.Task) *task.Task {
+	if r.cfg.Plane == nil || len(t.Networks) == 0 || t.Networks[0].Address == "" {
+		return t
+	}
+	file := func(f *api.TaskFile) bool { return taskfiles.Path(f) == resolvConf }
+	mount := func(m *api.Mount) bool { return m.Target == resolvConf }
+	gateway := api.Gateway(t.Networks[0].Subnet)
+	if gateway == "" || slices.ContainsFunc(t.Files, file) || slices.ContainsFunc(t.Spec.Mounts, mount) {
+		return t
+	}
+	text := "nameserver " + gateway + "\n" + searchDomains(t.Spec.DnsSearch) + "options ndots:0\n"
+	all := *t
+	all.Files = append(slices.Clip(t.Files), &api.TaskFile{
+		Name: "resolv.conf", Path: resolvConf, Mode: 0o444, Content: []byte(text),
+	})
+	return &all
+}
+
+// searchDomains returns the "search" line for a task's own domains or, without any, that of the host's resolv.conf. It
+// is "" if that has none.
+func searchDomains(own []string) (line string) {
+	if len(own) > 0 {
+		return "search " + strings.Join(own, " ") + "\n"
+	}
+	file, err := os.Open(resolvConf)
+	if err != nil {
+		return ""
+	}
+	defer file.Close()
+	for lines := bufio.NewScanner(file); lines.Scan(); {
+		if text := strings.TrimSpace(lines.Text()); strings.HasPrefix(text, "search ") {
+			line = text + "\n"
+		}
+	}
+	return line
+}

@@ -1,0 +1,240 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	cerrdefs "github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types"
+	"github.com/docker/docker/client"
+
+	"orch/agent/image"
+	"orch/agent/image/clean"
+	"orch/agent/runtime/taskfiles"
+	"orch/agent/session/engines"
+	"orch/agent/task"
+	"orch/engine/api"
+	"orch/internal/locks"
+	"orch/internal/wake"
+)
+
+// Config is the configuration of a Runtime.
+type Config struct {
+	Cluster    string       // id of the cluster, used as a label
+	Node       string       // name of this node, used as a label; may be empty
+	Host       string       // such as "unix:///var/run/docker.sock"; empty: $DOCKER_HOST, else that
+	SecretsDir string       // on tmpfs; empty: /run/orch/CLUSTER, else under /dev/shm
+	Engines    *engines.Set // where the images that the cluster stores come from; nil: nowhere
+	Logger     *slog.Logger // nil: slog.Default()
+	// Plane, if set, connects networks across hosts and resolves the names of
+	// services. Otherwise networks are local to this host, and Docker resolves names.
+	Plane Plane
+	// Ledger, if set, records the images that the runtime loads or pulls.
+	Ledger *clean.Ledger
+}
+
+// Plane is the part of the data plane that Docker's networks need.
+type Plane interface {
+	// Bridge returns the name for a network's bridge.
+	Bridge(vni uint32) string
+	// Attach connects a network to other hosts after its bridge has been created. If
+	// it fails, no container uses the network.
+	Attach(*api.TaskNetwork) error
+}
+
+// Runtime implements worker.Runtime over the Docker API.
+type Runtime struct {
+	cfg    Config
+	docker *client.Client
+	loader *image.Loader
+	files  *taskfiles.Dir
+	log    *slog.Logger
+	// busy is by "image NAME", "network STACK/NAME", "volume STACK/NAME", "writer NAME", "task ID" and subnetsLock.
+	busy   locks.Set
+	starts turns
+
+	interrupted wake.Signal // see Interrupted
+	cgroups     cgroups     // see Find
+	hidden      atomic.Bool // a container has run without a process in /proc
+
+	mu       sync.Mutex
+	images   map[string]declared     // seen on this node, by name and by id
+	networks map[string]knownNetwork // by "stack/name"
+	using    map[string]int          // number of containers being created, by stack
+
+	knownTraits traits
+	traitsAt    time.Time // when the daemon reported them; zero: never
+}
+
+// New returns a Runtime without connecting to the daemon. While the daemon is
+// unavailable, Facts and the other methods report it. New fails if Host is invalid or
+// SecretsDir is not on tmpfs.
+func New(cfg Config) (*Runtime, error) {
+	files, err := taskfiles.Open(cfg.SecretsDir, cfg.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	opts := []client.Opt{client.FromEnv, client.WithAPIVersionNegotiation()}
+	if cfg.Host != "" {
+		opts = append(opts, client.WithHost(cfg.Host))
+	}
+	c, err := client.NewClientWithOpts(opts...)
+	if err != nil {
+		return nil, fmt.Errorf("cannot use Docker: %w", err)
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.Default()
+	}
+	r := &Runtime{
+		cfg: cfg, docker: c, files: files, log: cfg.Logger, starts: newTurns(),
+		images: map[string]declared{}, networks: map[string]knownNetwork{}, using: map[string]int{},
+	}
+	r.loader = image.NewLoader(image.Config{Engines: cfg.Engines, Docker: &imageStore{r: r}, Logger: cfg.Logger})
+	return r, nil
+}
+
+// Local reports whether a Runtime's default daemon is on this host.
+func Local() bool {
+	host := os.Getenv("DOCKER_HOST")
+	return host == "" || strings.HasPrefix(host, "unix://")
+}
+
+// Close closes the connections to the daemon. Containers keep running.
+func (r *Runtime) Close() error { return r.docker.Close() }
+
+// Interrupted returns a channel that receives a value when Wait has lost its connection to the daemon.
+func (r *Runtime) Interrupted() <-chan struct{} { return r.interrupted.C() }
+
+// Name returns "docker".
+func (r *Runtime) Name() string { return api.RuntimeDocker }
+
+// versionOf returns the daemon's version, or that of its API for builds that report none.
+func versionOf(v types.Version) string {
+	if v.Version == "" || !strings.ContainsAny(v.Version, "0123456789") {
+		return "API " + v.APIVersion
+	}
+	return v.Version
+}
+
+// Facts returns the daemon's version, its networks and volumes, and the guests on networks of stacks.
+func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
+	// Until the client has negotiated a version, all calls but Ping wait for one lock, whatever their deadline.
+	_, err := r.docker.Ping(ctx)
+	var v types.Version
+	if ctx.Err() == nil {
+		v, err = r.docker.ServerVersion(ctx)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		//lint:ignore ST1005 Docker is a name
+		err = fmt.Errorf("Docker does not answer at %s: the request timed out", r.docker.DaemonHost())
+	}
+	if err != nil {
+		return &api.RuntimeFacts{Name: api.RuntimeDocker, Error: r.plain(err).Error()}
+	}
+	guests, err := r.guests(ctx)
+	if err != nil {
+		r.log.Warn("cannot list other containers on the networks of stacks", "error", r.plain(err))
+	}
+	f := &api.RuntimeFacts{
+		Name: api.RuntimeDocker, Version: versionOf(v), Guests: guests, Networks: r.foreignNetworks(ctx),
+		Platform: platformOf(v),
+	}
+	is, err := r.traits(ctx, traitsMaxAge)
+	if err != nil {
+		r.log.Warn("cannot tell whether containers are reachable", "error", r.plain(err))
+	}
+	if f.Isolated = is.isolated(); is.podman {
+		f.Version = api.PodmanVersionPrefix + f.Version
+	}
+	f.Volumes, f.ListsVolumes = r.namedVolumes(ctx)
+	return f
+}
+
+// Prepare pulls or loads the image of t, and creates its networks, volumes and files.
+func (r *Runtime) Prepare(ctx context.Context, t *task.Task, progress func(string)) error {
+	if progress == nil {
+		progress = func(string) {}
+	}
+	named, err := r.withImageName(ctx, t)
+	if err == nil {
+		err = r.provideImage(ctx, t, progress)
+	}
+	if err == nil {
+		_, err = r.ensureNetworks(ctx, t)
+	}
+	if err == nil {
+		_, err = r.ensureVolumes(ctx, t)
+	}
+	if err == nil {
+		_, err = r.writeFiles(r.withResolver(named))
+	}
+	if err != nil {
+		return fmt.Errorf("cannot prepare task %q: %w", t.ID, r.orShutdown(ctx, err))
+	}
+	return nil
+}
+
+// orShutdown returns err, or that the daemon is unavailable if it is shutting down: it then accepts no connections, but
+// still answers on open ones, with errors of all kinds that aren't the task's fault.
+func (r *Runtime) orShutdown(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	conn, dialError := r.docker.Dialer()(ctx)
+	if errors.Is(dialError, syscall.ECONNREFUSED) || errors.Is(dialError, syscall.ENOENT) {
+		//lint:ignore ST1005 Docker is a name
+		return fmt.Errorf("Docker does not answer at %s: it isn't running", r.docker.DaemonHost())
+	}
+	if dialError == nil {
+		conn.Close()
+	}
+	return err
+}
+
+// plain rewords an error of Docker's client for operators.
+func (r *Runtime) plain(err error) error {
+	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	if client.IsErrConnectionFailed(err) {
+		cause := err // the innermost error is the reason: "permission denied", "connection refused"
+		for next := cause; next != nil; next = errors.Unwrap(next) {
+			cause = next
+		}
+		var sys syscall.Errno
+		if errors.As(err, &sys) {
+			cause = sys
+		} else if strings.HasPrefix(cause.Error(), "Cannot connect to the Docker daemon") {
+			cause = errors.New("it isn't running") // the client's text repeats the address
+		}
+		//lint:ignore ST1005 Docker is a name
+		return fmt.Errorf("Docker does not answer at %s: %w", r.docker.DaemonHost(), cause)
+	}
+	const prefix = "Error response from daemon: "
+	if text := err.Error(); strings.HasPrefix(text, prefix) {
+		return reworded{strings.TrimPrefix(text, prefix), err}
+	}
+	return err
+}
+
+// reworded is an error with another text.
+type reworded struct {
+	text  string
+	cause error
+}
+
+func (e reworded) Error() string { return e.text }
+func (e reworded) Unwrap() error { return e.cause }
+
+// absent reports whether err means that a container, image, network or volume doesn't exist.
+func absent(err error) bool { return cerrdefs.IsNotFound(err) }

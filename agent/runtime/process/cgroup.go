@@ -1,0 +1,209 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"orch/agent/runtime/proctree"
+)
+
+// limits is a task's cgroup with its limits; zero means no limit.
+type limits struct {
+	Name   string
+	Scope  string // the parent cgroup, which systemd has delegated; empty: the parent is "orch", at the root
+	CPU    int64  // thousandths of a CPU
+	Memory int64  // bytes
+	Pids   int64
+}
+
+// any reports whether there is any limit.
+func (l limits) any() bool { return l.CPU > 0 || l.Memory > 0 || l.Pids > 0 }
+
+const (
+	cgroupRoot = "/sys/fs/cgroup"
+	cpuPeriod  = 100_000 // microseconds
+)
+
+// unified reports whether this host has cgroups version 2 (see cgroups(7)).
+func unified() bool {
+	var st unix.Statfs_t
+	return unix.Statfs(cgroupRoot, &st) == nil && int64(st.Type) == unix.CGROUP2_SUPER_MAGIC
+}
+
+// dir returns the folder of the cgroup in the hierarchy of a controller; with version 2, that is "".
+func (l limits) dir(controller string) string {
+	return filepath.Join(cgroupRoot, controller, cmp.Or(l.Scope, "orch"), l.Name)
+}
+
+// dirs returns the folders of the cgroup: one with version 2, one for each controller
+// with version 1.
+func (l limits) dirs() []string {
+	if unified() {
+		return []string{l.dir("")}
+	}
+	var all []string
+	for _, c := range []string{"pids", "memory", "cpu", "cpuacct"} {
+		if _, err := os.Stat(filepath.Join(cgroupRoot, c, "cgroup.procs")); err == nil {
+			all = append(all, l.dir(c))
+		}
+	}
+	return all
+}
+
+// create creates the cgroup and reports whether it did. It only fails if there are
+// limits: without them, the cgroup only helps to find processes.
+func (l limits) create() (made bool, err error) {
+	dirs := l.dirs()
+	if len(dirs) == 0 {
+		err = errors.New("this host has no cgroups")
+	}
+	for _, dir := range dirs {
+		for range 5 { // the removal of another task may delete the parent in between
+			if err = os.MkdirAll(dir, 0o755); !errors.Is(err, os.ErrNotExist) {
+				break
+			}
+		}
+		if err != nil {
+			break
+		}
+	}
+	if err == nil {
+		err = l.set()
+	}
+	if err != nil {
+		l.remove()
+		if l.any() {
+			return false, fmt.Errorf("limits of cpu, memory or pids need cgroups, "+
+				"which can't be used here (run as root): %w", err)
+		}
+		return false, nil
+	}
+	return true, nil
+}
+
+// set writes the limits to the cgroup's files.
+func (l limits) set() error {
+	if unified() {
+		if l.any() {
+			parents := []string{cgroupRoot, filepath.Dir(l.dir(""))}
+			if l.Scope != "" {
+				parents = parents[1:] // systemd has enabled the controllers above the scope
+			}
+			for _, dir := range parents {
+				if err := put(dir, "cgroup.subtree_control", "+cpu +memory +pids"); err != nil {
+					return err
+				}
+			}
+		}
+		return errors.Join(
+			l.put(l.CPU, "", "cpu.max", fmt.Sprintf("%d %d", l.CPU*cpuPeriod/1000, cpuPeriod)),
+			l.put(l.Memory, "", "memory.max", strconv.FormatInt(l.Memory, 10)),
+			l.put(l.Pids, "", "pids.max", strconv.FormatInt(l.Pids, 10)))
+	}
+	return errors.Join(
+		l.put(l.CPU, "cpu", "cpu.cfs_quota_us", strconv.FormatInt(l.CPU*cpuPeriod/1000, 10)),
+		l.put(l.Memory, "memory", "memory.limit_in_bytes", strconv.FormatInt(l.Memory, 10)),
+		l.put(l.Pids, "pids", "pids.max", strconv.FormatInt(l.Pids, 10)))
+}
+
+func (l limits) put(limit int64, controller, file, value string) error {
+	if limit <= 0 {
+		return nil
+	}
+	return put(l.dir(controller), file, value)
+}
+
+func put(dir, file, value string) error {
+	return os.WriteFile(filepath.Join(dir, file), []byte(value), 0o644)
+}
+
+// join moves the calling thread, and so the processes that it forks, into the cgroup.
+// It only works with version 1; with version 2, see inTask.
+func (l limits) join() error {
+	for _, dir := range l.dirs() {
+		if err := put(dir, "tasks", strconv.Itoa(unix.Gettid())); err != nil {
+			return fmt.Errorf("cannot join cgroup: %w", err)
+		}
+	}
+	return nil
+}
+
+// procs returns the live processes in the cgroup whose first thread is in it, but
+// never this one. With version 1, cgroup.procs would also list a process of which only
+// another thread is in the cgroup, such as this program during join.
+func (l limits) procs() []int { return l.procsBut(os.Getpid()) }
+
+// procsBut is procs with another process to leave out.
+func (l limits) procsBut(but int) []int {
+	dirs := l.dirs() // all controllers hold the same processes
+	if len(dirs) == 0 {
+		return nil
+	}
+	file := "tasks"
+	if unified() {
+		file = "cgroup.procs"
+	}
+	var all []int
+	text, _ := os.ReadFile(filepath.Join(dirs[0], file))
+	for _, f := range strings.Fields(string(text)) {
+		pid, _ := strconv.Atoi(f)
+		if s, ok := proctree.Read(pid); ok && !s.Ended() && pid != but && leads(pid) {
+			all = append(all, pid)
+		}
+	}
+	return all
+}
+
+// leads reports whether a thread is the first one of its process.
+func leads(tid int) bool {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", tid))
+	if err != nil {
+		return false
+	}
+	_, rest, _ := strings.Cut(string(text), "\nTgid:")
+	line, _, _ := strings.Cut(rest, "\n")
+	tgid, err := strconv.Atoi(strings.TrimSpace(line))
+	return err == nil && tgid == tid
+}
+
+// oomKills returns how many processes were killed because of the memory limit.
+func (l limits) oomKills() int {
+	file := filepath.Join(l.dir("memory"), "memory.oom_control")
+	if unified() {
+		file = filepath.Join(l.dir(""), "memory.events")
+	}
+	text, _ := os.ReadFile(file)
+	for line := range strings.Lines(string(text)) {
+		if n, ok := strings.CutPrefix(line, "oom_kill "); ok {
+			count, _ := strconv.Atoi(strings.TrimSpace(n))
+			return count
+		}
+	}
+	return 0
+}
+
+// remove deletes the cgroup, and its parent "orch" if that is empty. Killed processes
+// stay in a cgroup until they have been reaped, for which remove waits up to 2 s.
+func (l limits) remove() {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	dirs := l.dirs()
+	if !unified() {
+		dirs = append(dirs, l.legacyFreezerDir())
+	}
+	for _, dir := range dirs {
+		_ = until(ctx, func() bool { return !errors.Is(unix.Rmdir(dir), unix.EBUSY) })
+		if l.Scope == "" || dir == l.legacyFreezerDir() {
+			_ = unix.Rmdir(filepath.Dir(dir))
+		}
+	}
+}

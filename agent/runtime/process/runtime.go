@@ -1,0 +1,335 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"orch/agent/logs/logfile"
+	"orch/agent/runtime/proctree"
+	"orch/agent/runtime/taskfiles"
+	"orch/agent/task"
+	"orch/engine/api"
+	"orch/internal/locks"
+)
+
+// Config is the configuration of a Runtime.
+type Config struct {
+	Cluster    string       // id of the cluster
+	Dir        string       // for tasks, logs and volumes; created if missing
+	SecretsDir string       // on tmpfs; empty: /run/orch/CLUSTER, else under /dev/shm
+	Logger     *slog.Logger // nil: slog.Default()
+}
+
+// Runtime implements worker.Runtime with processes of this host.
+type Runtime struct {
+	cfg   Config
+	files *taskfiles.Dir
+	busy  locks.Set // by task; serializes Prepare, Start, Stop and Remove
+	// parents is held while the folders above a volume are created or removed.
+	parents sync.Mutex
+}
+
+// New returns a Runtime. It fails if Dir can't be created or SecretsDir is not on
+// tmpfs.
+func New(cfg Config) (*Runtime, error) {
+	files, err := taskfiles.Open(cfg.SecretsDir, cfg.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
+		return nil, err
+	}
+	// 0711: a task's own user must reach its working folder.
+	if err := os.MkdirAll(filepath.Join(cfg.Dir, "tasks"), 0o711); err != nil {
+		return nil, fmt.Errorf("cannot create the folder for tasks: %w", err)
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.Default()
+	}
+	return &Runtime{cfg: cfg, files: files}, nil
+}
+
+// Name returns "process".
+func (r *Runtime) Name() string { return api.RuntimeProcess }
+
+// Facts returns the kernel's release as the version. The runtime is always usable.
+func (r *Runtime) Facts(context.Context) *api.RuntimeFacts {
+	var u unix.Utsname
+	_ = unix.Uname(&u)
+	return &api.RuntimeFacts{Name: api.RuntimeProcess, Version: "linux " + unix.ByteSliceToString(u.Release[:])}
+}
+
+// dir returns the folder of a task.
+func (r *Runtime) dir(id string) string {
+	return filepath.Join(r.cfg.Dir, "tasks", taskfiles.FolderName(id))
+}
+
+// Prepare creates the task's folder, volumes and files.
+func (r *Runtime) Prepare(ctx context.Context, t *task.Task, _ func(string)) error {
+	unlock, err := r.busy.Lock(ctx, t.ID)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return r.prepare(t)
+}
+
+func (r *Runtime) prepare(t *task.Task) error {
+	dir := r.dir(t.ID)
+	if load(dir, launchFile, &launch{}) == nil {
+		return nil
+	}
+	err := check(t.Spec)
+	if err == nil {
+		err = os.MkdirAll(filepath.Join(dir, "mnt"), 0o711)
+	}
+	var l *launch
+	if err == nil {
+		l, err = r.plan(t, dir)
+	}
+	if err == nil {
+		err = save(dir, launchFile, l)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot prepare task %q: %w", t.ID, err)
+	}
+	return nil
+}
+
+// Start starts the task's shim and returns once the command is running.
+func (r *Runtime) Start(ctx context.Context, t *task.Task) (task.Observed, error) {
+	unlock, err := r.busy.Lock(ctx, t.ID)
+	if err != nil {
+		return task.Observed{}, err
+	}
+	defer unlock()
+	dir := r.dir(t.ID)
+	if o := r.observe(t.ID); o.Phase == task.Running || o.Phase == task.Exited {
+		return o, nil
+	}
+	if err = r.prepare(t); err == nil {
+		err = r.ensureVolumes(t)
+	}
+	if err == nil {
+		err = launchShim(ctx, dir)
+	}
+	if errors.Is(err, errSupervised) {
+		err = until(ctx, func() bool { return r.observe(t.ID).Phase != task.Created })
+	}
+	if o := r.observe(t.ID); err != nil && o.Phase != task.Running {
+		return o, fmt.Errorf("cannot start task %q: %w", t.ID, err)
+	}
+	return r.observe(t.ID), nil
+}
+
+// Inspect returns the state of a task.
+func (r *Runtime) Inspect(_ context.Context, id string) (task.Observed, error) {
+	return r.observe(id), nil
+}
+
+func (r *Runtime) observe(id string) task.Observed {
+	dir := r.dir(id)
+	var l launch
+	if load(dir, launchFile, &l) != nil {
+		return task.Observed{TaskID: id, Phase: task.Absent}
+	}
+	o := task.Observed{TaskID: id, Version: l.Version, Phase: task.Created}
+	var st state
+	if load(dir, stateFile, &st) != nil {
+		return o
+	}
+	o.StartedAt, o.RuntimeID = st.StartedAt, strconv.Itoa(st.Child.PID)
+	alive := st.Child.PID != 0 && (st.Child.alive() || st.Shim.alive())
+	var e ending
+	switch ended := load(dir, exitFile, &e) == nil; {
+	case ended:
+		o.Phase, o.ExitCode, o.Error, o.EndedAt = task.Exited, e.Code, e.Error, e.At
+	case alive:
+		o.Phase, o.Address = task.Running, "127.0.0.1"
+		o.Processes = task.Processes{PID: st.Child.PID, Cgroup: l.Cgroup.Name, Reaper: st.Shim.PID}
+	case st.Child.PID != 0:
+		e = ending{Code: -1, Error: "its supervisor was killed, so its exit code is unknown", At: time.Now()}
+		if err := save(dir, exitFile, e); err != nil {
+			r.cfg.Logger.Warn("cannot record the end of a task", "task", id, "error", err)
+		}
+		o.Phase, o.ExitCode, o.Error, o.EndedAt = task.Exited, e.Code, e.Error, e.At
+	default:
+		o.RuntimeID = ""
+	}
+	return o
+}
+
+// Wait blocks no thread.
+func (r *Runtime) Wait(ctx context.Context, id string) (task.Observed, error) {
+	for {
+		o := r.observe(id)
+		if o.Phase != task.Running {
+			return o, nil
+		}
+		var st state
+		err := load(r.dir(id), stateFile, &st)
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		}
+		for _, p := range []process{st.Shim, st.Child} { // the shim goes last, unless it was killed
+			if err == nil {
+				err = p.await(ctx)
+			}
+		}
+		if err != nil {
+			return task.Observed{}, err
+		}
+	}
+}
+
+// Stop makes the shim stop the task. If the shim was killed or hangs, Stop kills the
+// task's processes itself.
+func (r *Runtime) Stop(ctx context.Context, t *task.Task) error {
+	unlock, err := r.busy.Lock(ctx, t.ID)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	dir := r.dir(t.ID)
+	var l launch
+	var st state
+	if load(dir, launchFile, &l) != nil || load(dir, stateFile, &st) != nil {
+		return nil
+	}
+	fail := func(err error) error { return fmt.Errorf("cannot stop task %q: %w", t.ID, err) }
+	if _, err := r.Thaw(ctx, t.ID); err != nil {
+		return fail(err)
+	}
+	patient, cancel := context.WithTimeout(ctx, l.Grace+5*time.Second)
+	defer cancel()
+	if st.Shim.alive() {
+		if err := st.Shim.signal(unix.SIGTERM); err != nil {
+			return fail(err)
+		}
+		_ = st.Shim.await(patient)
+	} else if st.Child.alive() {
+		_ = unix.Kill(-st.Child.PID, unix.Signal(l.StopSignal))
+		grace, cancel := context.WithTimeout(ctx, l.Grace)
+		defer cancel()
+		_ = st.Child.await(grace)
+	}
+	if ctx.Err() != nil {
+		return fail(ctx.Err())
+	}
+	if err := r.clear(ctx, &l, st); err != nil {
+		return fail(err)
+	}
+	return nil
+}
+
+// Started returns when the host booted.
+func (r *Runtime) Started(context.Context) (time.Time, error) { return proctree.Booted(), nil }
+
+// Rewrite implements worker.Runtime.
+func (r *Runtime) Rewrite(id string, files []*api.TaskFile) error { return r.files.Rewrite(id, files) }
+
+// Signal sends a signal to the task's command, but not to its children.
+func (r *Runtime) Signal(_ context.Context, id, signal string) error {
+	var st state
+	number, err := parseSignal(signal)
+	if err = errors.Join(err, load(r.dir(id), stateFile, &st)); err == nil {
+		err = st.Child.signal(number)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot send %s to task %q: %w", signal, id, err)
+	}
+	return nil
+}
+
+// clear kills all processes of a task, the shim first, and removes its cgroup.
+func (r *Runtime) clear(ctx context.Context, l *launch, st state) error {
+	_ = st.Shim.signal(unix.SIGKILL)
+	_, _ = r.Thaw(ctx, l.TaskID) // with cgroups version 1, even SIGKILL waits for that
+	err := proctree.Kill(ctx, func() []int { return r.procs(l, st) })
+	l.Cgroup.remove()
+	return err
+}
+
+// procs returns the live processes of a task and of the commands in it, without its shim.
+func (r *Runtime) procs(l *launch, st state) []int {
+	all := append(l.Cgroup.procs(), proctree.Marked("ORCH_TASK="+r.mark(l.TaskID))...)
+	if st.Child.alive() {
+		all = append(all, st.Child.PID)
+	}
+	roots := slices.Clone(all)
+	if st.Shim.alive() { // it adopts orphans
+		roots = append(roots, st.Shim.PID)
+	}
+	all = append(all, proctree.Descendants(roots...)...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Remove also kills the task's processes if there are any.
+func (r *Runtime) Remove(ctx context.Context, id string) error {
+	unlock, err := r.busy.Lock(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	dir := r.dir(id)
+	var l launch
+	if load(dir, launchFile, &l) == nil {
+		var st state
+		_ = load(dir, stateFile, &st)
+		if err := r.clear(ctx, &l, st); err != nil {
+			return fmt.Errorf("cannot remove task %q: %w", id, err)
+		}
+		for _, link := range l.Links {
+			_ = os.Remove(link)
+		}
+	}
+	if err := errors.Join(r.files.Remove(id), os.RemoveAll(dir)); err != nil {
+		return fmt.Errorf("cannot remove task %q: %w", id, err)
+	}
+	return nil
+}
+
+// List returns the state of all tasks that have a folder.
+func (r *Runtime) List(context.Context) ([]task.Observed, error) {
+	entries, err := os.ReadDir(filepath.Join(r.cfg.Dir, "tasks"))
+	if err != nil {
+		return nil, fmt.Errorf("cannot list tasks: %w", err)
+	}
+	var all []task.Observed
+	for _, e := range entries {
+		var l launch
+		if load(filepath.Join(r.cfg.Dir, "tasks", e.Name()), launchFile, &l) != nil {
+			continue
+		}
+		if o := r.observe(l.TaskID); o.Phase != task.Absent {
+			all = append(all, o)
+		}
+	}
+	return all, nil
+}
+
+// Logs reads the task's log files.
+func (r *Runtime) Logs(ctx context.Context, id string, opt task.LogOptions, emit func(task.Line) error) error {
+	log := logfile.Reader{
+		Path: logPath(r.dir(id)), LogOptions: opt, Parse: (&parser{maxLine: opt.MaxLine}).entry,
+		Growing: func() bool { return r.observe(id).Phase == task.Running },
+	}
+	err := log.Read(ctx, emit)
+	var path *fs.PathError
+	if errors.As(err, &path) {
+		return fmt.Errorf("cannot read the log of task %q: %w", id, err)
+	}
+	return err
+}

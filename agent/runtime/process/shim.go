@@ -1,0 +1,259 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"orch/agent/detached"
+	"orch/agent/logs/logfile"
+	"orch/agent/runtime/proctree"
+	"orch/internal/bytesize"
+)
+
+// shimArg is the first argument of a shim; the second is the task's folder.
+const shimArg = "orch-shim"
+
+// IsShim reports whether args (os.Args) are those of a shim.
+func IsShim(args []string) bool { return detached.Is(args, shimArg) }
+
+// ShimMain runs a shim and exits; it does not return. A program that uses a Runtime
+// must call it at the start of main if IsShim returns true.
+func ShimMain() {
+	if len(os.Args) == 4 && os.Args[2] == isolateArg {
+		isolateMain(os.Args[3])
+	}
+	detached.Main(func(args []string, up func()) error {
+		debug.SetGCPercent(20)
+		debug.SetMemoryLimit(16 << 20)
+		return shim(args[0], up)
+	})
+}
+
+// errSupervised means that the task has another shim, for example one that was started
+// just before its agent was killed.
+var errSupervised = errors.New("the task has a supervisor already")
+
+// mark returns the entry of the task's environment that identifies its processes.
+func (l *launch) mark() string {
+	for _, e := range l.Env {
+		if strings.HasPrefix(e, "ORCH_TASK=") {
+			return e
+		}
+	}
+	return "ORCH_TASK=none"
+}
+
+// shim runs the task in the folder dir to its end. It calls up once the command is
+// running; if it fails before that, no process is left.
+func shim(dir string, up func()) error {
+	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		return errSupervised
+	}
+	defer lock.Close()
+	if load(dir, exitFile, &ending{}) == nil {
+		return errors.New("the task has ended already")
+	}
+	var l launch
+	if err := load(dir, launchFile, &l); err != nil {
+		return err
+	}
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		return fmt.Errorf("cannot become the reaper of the task: %w", err)
+	}
+	signals := make(chan os.Signal, 16)
+	signal.Notify(signals, unix.SIGCHLD, unix.SIGTERM)
+	if load(dir, stateFile, &state{}) == nil {
+		// An earlier shim was killed while it was starting the command.
+		if err := proctree.Kill(context.Background(), func() []int { return proctree.Marked(l.mark()) }); err != nil {
+			return err
+		}
+	}
+	st := state{Shim: processOf(os.Getpid())}
+	if err := save(dir, stateFile, st); err != nil {
+		return err
+	}
+	s := supervisor{dir: dir, launch: &l, signals: signals}
+	if s.cgroup, err = s.createCgroup(); err != nil {
+		return err
+	}
+	if err := s.start(&st); err != nil {
+		_ = proctree.Kill(context.Background(), s.procs)
+		l.Cgroup.remove()
+		return err
+	}
+	up()
+	return s.end(s.supervise())
+}
+
+// supervisor is the state of a shim.
+type supervisor struct {
+	dir     string
+	launch  *launch
+	signals chan os.Signal
+	cgroup  bool // the task's cgroup exists
+	child   int
+	copied  chan struct{} // closed when all output has been logged
+}
+
+// createCgroup creates the task's cgroup and reports whether it did. Only a task with limits needs one.
+func (s *supervisor) createCgroup() (made bool, err error) {
+	l := s.launch
+	if !needsScope() {
+		return l.Cgroup.create()
+	}
+	if l.Cgroup.Scope, err = enterScope(l); err != nil {
+		if l.Cgroup.any() {
+			return false, fmt.Errorf("cannot apply the limits of cpu, memory or pids: %w", err)
+		}
+		return false, nil
+	}
+	if err := save(s.dir, launchFile, l); err != nil { // the agent finds the cgroup there
+		return false, err
+	}
+	return l.Cgroup.create()
+}
+
+// start starts the command. The command has its output pipes open for reading, too, so
+// that it doesn't get a SIGPIPE when the shim is killed.
+func (s *supervisor) start(st *state) error {
+	if err := s.launch.addSecrets(); err != nil {
+		return err
+	}
+	log, err := logfile.Open(logPath(s.dir))
+	if err != nil {
+		return err
+	}
+	input, err := s.input()
+	if err != nil {
+		return err
+	}
+	defer input.Close()
+	files := []uintptr{input.Fd()}
+	var readers []*os.File
+	for range 2 {
+		r, w, err := os.Pipe()
+		if err != nil {
+			return err
+		}
+		both, err := os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", w.Fd()), os.O_RDWR, 0)
+		w.Close()
+		if err != nil {
+			return err
+		}
+		defer both.Close()
+		readers = append(readers, r)
+		files = append(files, both.Fd())
+	}
+	staging := filepath.Join(s.dir, "mnt")
+	withDefaultOOMScore(func() { s.child, err = spawn(s.launch, s.cgroup, staging, files) })
+	if err != nil {
+		return err
+	}
+	st.Child, st.StartedAt = processOf(s.child), time.Now()
+	if err := save(s.dir, stateFile, st); err != nil {
+		return err
+	}
+	s.copied = make(chan struct{})
+	var copies sync.WaitGroup
+	for i, stream := range []string{"stdout", "stderr"} {
+		copies.Go(func() { copyLog(log, stream, readers[i]) })
+	}
+	go func() { copies.Wait(); close(s.copied) }()
+	return nil
+}
+
+// procs returns the live processes of the task.
+func (s *supervisor) procs() []int {
+	all := proctree.Descendants(os.Getpid())
+	if s.cgroup {
+		all = append(all, s.launch.Cgroup.procs()...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// supervise reaps processes until the command has ended, and returns its status. On
+// SIGTERM it stops the command.
+func (s *supervisor) supervise() syscall.WaitStatus {
+	var kill <-chan time.Time
+	for {
+		if status, ended := s.reap(); ended {
+			return status
+		}
+		select {
+		case sig := <-s.signals:
+			if sig == unix.SIGTERM && kill == nil {
+				_ = unix.Kill(-s.child, unix.Signal(s.launch.StopSignal))
+				kill = time.After(s.launch.Grace)
+			}
+		case <-kill:
+			_ = proctree.Kill(context.Background(), s.procs)
+		}
+	}
+}
+
+// reap reaps all ended children. If the command is one of them, it returns its status.
+func (s *supervisor) reap() (status syscall.WaitStatus, ended bool) {
+	for {
+		var w syscall.WaitStatus
+		pid, err := syscall.Wait4(-1, &w, syscall.WNOHANG, nil)
+		if err == unix.EINTR {
+			continue
+		}
+		if pid <= 0 {
+			return status, ended
+		}
+		if pid == s.child {
+			status, ended = w, true
+		}
+	}
+}
+
+// end kills the remaining processes of the task and records its result.
+func (s *supervisor) end(status syscall.WaitStatus) error {
+	oom := s.cgroup && s.launch.Cgroup.oomKills() > 0
+	_ = proctree.Kill(context.Background(), func() []int { s.reap(); return s.procs() })
+	select {
+	case <-s.copied:
+	case <-time.After(2 * time.Second): // a process outside the task has the pipes open
+	}
+	e := ending{Code: status.ExitStatus(), At: time.Now()}
+	if status.Signaled() {
+		e.Code = 128 + int(status.Signal())
+		if oom && status.Signal() == unix.SIGKILL {
+			e.Error = "killed: out of memory"
+			if limit := s.launch.Cgroup.Memory; limit > 0 {
+				e.Error += " (limit " + bytesize.Format(limit) + ")"
+			}
+		}
+	}
+	if s.cgroup {
+		s.launch.Cgroup.remove()
+	}
+	return save(s.dir, exitFile, e)
+}
+
+// launchShim starts a shim for dir and returns once the command runs.
+func launchShim(ctx context.Context, dir string) error {
+	err := detached.Start(ctx, shimArg, []string{dir}, "GOMAXPROCS=1")
+	if err != nil && err.Error() == errSupervised.Error() {
+		return errSupervised
+	}
+	return err
+}
