@@ -10,8 +10,6 @@ native := $(shell uname -sm | tr 'A-Z ' 'a-z-' | sed 's/x86_64/amd64/; s/aarch64
 other-binaries := $(filter-out bin/orch-$(native),$(ARCHES:%=bin/orch-linux-%))
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null)
 build-orch = CGO_ENABLED=0 go build -ldflags '-s -w' -o $@ ./cmd/orch
-# playbooks/compose/jsonschema is a module of its own, which ./... leaves out.
-REPLACED := github.com/santhosh-tekuri/jsonschema/v6/...
 export CGO_ENABLED ?= 0
 # With the same flags, the program, the tests and what they build share Go's cache.
 export GOFLAGS += -trimpath
@@ -83,10 +81,10 @@ cross-vet = export GOOS=$(1) GOARCH=$(2) CGO_ENABLED=0; \
 lint:
 	@unformatted=$$(gofmt -l agent builtins cmd engine internal playbooks); \
 	if [ -n "$$unformatted" ]; then echo "gofmt these (make fmt):"; echo "$$unformatted"; exit 1; fi
-	go vet ./... $(REPLACED)
+	go vet ./...
 	$(call cross-vet,darwin,arm64)
 	$(call cross-vet,linux,arm64)
-	go tool staticcheck ./... $(REPLACED)
+	go tool staticcheck ./...
 
 # $(call packages,A,B) lists the packages of A that aren't in B.
 packages = $(filter-out $(shell go list $(2)),$(shell go list $(1)))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,7 +12,6 @@ import (
 	"go.starlark.net/starlark"
 
 	"orch/engine/api"
-	"orch/internal/lazyregexp"
 )
 
 // This file checks the form of texts that a host would refuse only long after
@@ -105,7 +105,7 @@ func plainImage(s string) bool {
 	return inner && len(name) < 64
 }
 
-var hostname = lazyregexp.New(`^[a-zA-Z0-9]([a-zA-Z0-9_.-]*[a-zA-Z0-9])?$`)
+var hostname = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9_.-]*[a-zA-Z0-9])?$`)
 
 // maxHostname is Linux's limit.
 const maxHostname = 64
@@ -118,7 +118,7 @@ func checkHostname(s string) error {
 		s, maxHostname), ""}
 }
 
-var alias = lazyregexp.New(`^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_])?$`)
+var alias = regexp.MustCompile(`^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_])?$`)
 
 func checkAlias(s string) error {
 	if alias.MatchString(s) {
@@ -151,7 +151,7 @@ func checkDomain(s string) error {
 	return hinted{fmt.Sprintf(` %q: write a domain, such as "corp.example.com"`, s), ""}
 }
 
-var user = lazyregexp.New(`^[^\s:]+(:[^\s:]+)?$`)
+var user = regexp.MustCompile(`^[^\s:]+(:[^\s:]+)?$`)
 
 func checkUser(s string) error {
 	if s == "" || user.MatchString(s) {
@@ -204,7 +204,7 @@ func checkEnv(name string) error {
 	return hinted{fmt.Sprintf(" has the name %q: a variable's name can't be empty or contain =", name), ""}
 }
 
-var sysctl = lazyregexp.New(`^[a-zA-Z0-9_-]+([./][a-zA-Z0-9_*-]+)+$`)
+var sysctl = regexp.MustCompile(`^[a-zA-Z0-9_-]+([./][a-zA-Z0-9_*-]+)+$`)
 
 func checkSysctl(name string) error {
 	if sysctl.MatchString(name) {

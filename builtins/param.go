@@ -3,12 +3,11 @@ package builtins
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 
 	"go.starlark.net/starlark"
-
-	"orch/internal/lazyregexp"
 )
 
 // ParamTypes are the types that a param can have.
@@ -152,7 +151,7 @@ func copyElements(v starlark.Indexable) []starlark.Value {
 }
 
 // paramName matches the names that --set can take.
-var paramName = lazyregexp.New(`^[\pL_][\pL\pN_.-]*$`)
+var paramName = regexp.MustCompile(`^[\pL_][\pL\pN_.-]*$`)
 
 // defaultAs checks the default like a value that is set, except that text is not
 // converted to other types.

@@ -2,11 +2,10 @@ package builtins
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"go.starlark.net/starlark"
-
-	"orch/internal/lazyregexp"
 )
 
 var verbatimFunc = &Func{
@@ -33,10 +32,10 @@ var verbatimFunc = &Func{
 }
 
 // braces matches any template.
-var braces = lazyregexp.New(`\{\{[^}]*\}*`)
+var braces = regexp.MustCompile(`\{\{[^}]*\}*`)
 
 // swarmTemplate matches the templates that Docker Swarm fills in for each task.
-var swarmTemplate = lazyregexp.New(
+var swarmTemplate = regexp.MustCompile(
 	`\{\{[^}]*\.(Task\.(ID|Name|Slot)|Node\.(ID|Hostname|Platform)|Service\.(ID|Name|Labels))\b`)
 
 const verbatimHint = "if it is meant for the program, write verbatim(TEXT), or x-orch-verbatim: true in a Compose " +

@@ -27,7 +27,6 @@ var may = map[string][]string{
 	"internal/imagearchive": {},
 	"internal/dockerlogin":  {},
 	"internal/htpasswd":     {},
-	"internal/lazyregexp":   {},
 	"internal/locks":        {},
 	"internal/post":         {},
 	"internal/ratelimit":    {},
@@ -112,7 +111,7 @@ var may = map[string][]string{
 	"engine/security/ca":     {},
 	"engine/security/login":  {"engine/security/access", "engine/api"},
 	"engine/security/confine": {
-		"engine/api", "engine/spec", "internal/bytesize", "internal/lazyregexp", "internal/spelling",
+		"engine/api", "engine/spec", "internal/bytesize", "internal/spelling",
 	},
 	"engine/security/cilogin": {
 		"engine/api", "engine/spec", "engine/state", "engine/security/access",
@@ -307,10 +306,9 @@ var may = map[string][]string{
 	"playbooks":          {},
 	"playbooks/analysis": {"internal/spelling", "builtins", "playbooks/eval", "playbooks/playtest"},
 	// An import needs no Starlark: what it writes is checked by whoever calls it.
-	"playbooks/compose":            {"engine/api", "engine/spec", "internal/spelling"},
-	"playbooks/compose/jsonschema": {},
-	"playbooks/compose/project":    {"playbooks/compose"},
-	"playbooks/compose/swarm":      {"playbooks/compose"},
+	"playbooks/compose":         {"engine/api", "engine/spec", "internal/spelling"},
+	"playbooks/compose/project": {"playbooks/compose"},
+	"playbooks/compose/swarm":   {"playbooks/compose"},
 	"playbooks/eval": {
 		"playbooks", "engine/api", "engine/spec", "engine/control/rollout", "builtins", "builtins/formats",
 		"playbooks/packages", "internal/atomicfile",
@@ -334,7 +332,7 @@ var shared = []string{"internal/wake", "internal/timeline", "internal/post", "in
 
 // basic packages may be imported by all, like the standard library; impureImports has the exceptions.
 var basic = []string{
-	"internal/bytesize", "internal/htpasswd", "internal/lazyregexp", "internal/sizelimit", "internal/span",
+	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span",
 	"internal/textfile",
 }
 

@@ -5,8 +5,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-
-	"orch/internal/lazyregexp"
 )
 
 // Step is one thing that a page of the manual tells its reader to do: write a file, edit one, or run a command.
@@ -22,7 +20,7 @@ type Step struct {
 	Code    int      // the exit code
 }
 
-var fenceAttribute = lazyregexp.New(`(\w+)="([^"]*)"`)
+var fenceAttribute = regexp.MustCompile(`(\w+)="([^"]*)"`)
 
 // Steps returns the steps of a page, which are in these kinds of fenced code blocks. Other blocks are ignored.
 //

@@ -8,11 +8,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
-
-	"orch/internal/lazyregexp"
 )
 
 // runner builds and runs test binaries.
@@ -46,7 +45,7 @@ func (r runner) build(p *property) error {
 
 // caseSeed finds the seed with which rapid starts at the failing case. It doesn't match what rapid prints for a case
 // that passes on its own.
-var caseSeed = lazyregexp.New(`To reproduce, specify .* -rapid\.seed=(\d+)`)
+var caseSeed = regexp.MustCompile(`To reproduce, specify .* -rapid\.seed=(\d+)`)
 
 // try runs a property with a fresh seed. It leaves the shrinking of a failure to the command that repeats it.
 func (r runner) try(ctx context.Context, p *property) result {

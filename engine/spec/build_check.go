@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/internal/lazyregexp"
 )
 
 // maxBuild is the size of a build's declaration, in bytes. Each assignment of a task carries it.
@@ -39,8 +39,8 @@ func isPlatform(s string) bool {
 }
 
 var (
-	buildWord     = lazyregexp.New(`^[a-zA-Z0-9_][a-zA-Z0-9_.-]*$`)
-	storedImageID = lazyregexp.New(`^sha256:[0-9a-f]{64}$`)
+	buildWord     = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.-]*$`)
+	storedImageID = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 )
 
 // CheckBuild returns the first reason why a build is invalid, or nil.

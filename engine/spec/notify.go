@@ -3,10 +3,9 @@ package spec
 import (
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
-
-	"orch/internal/lazyregexp"
 )
 
 // eventSubjects are the first words of the types of events.
@@ -26,7 +25,7 @@ func CheckEventType(pattern string) error {
 // TemplateFields are what the text of a notification may contain.
 var TemplateFields = strings.Fields("{type} {time} {cluster} {stack} {service} {task} {node} {message} {text}")
 
-var templateField = lazyregexp.New(`\{\w+\}|\{\{`)
+var templateField = regexp.MustCompile(`\{\w+\}|\{\{`)
 
 // CheckTemplate returns an error if the text of a notification has an unknown field.
 func CheckTemplate(text string) error {

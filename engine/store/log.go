@@ -4,12 +4,11 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"regexp"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-
-	"orch/internal/lazyregexp"
 )
 
 // raftLogger returns a logger for raft that writes its warnings and errors to to. Repeated lines about
@@ -53,7 +52,7 @@ func (l *lines) repeated(text []byte) bool {
 }
 
 // subject matches the engine that a line is about.
-var subject = lazyregexp.New(`(peer|target|from|candidate)=("[^"]*"|\{[^}]*\}|\S+)`)
+var subject = regexp.MustCompile(`(peer|target|from|candidate)=("[^"]*"|\{[^}]*\}|\S+)`)
 
 func (l *lines) Write(p []byte) (int, error) {
 	text := bytes.TrimSpace(p)

@@ -3,11 +3,10 @@ package post
 import (
 	"encoding/base64"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
-
-	"orch/internal/lazyregexp"
 )
 
 const (
@@ -18,7 +17,7 @@ const (
 	minPiece, maxPiece = 4, 8
 )
 
-var word = lazyregexp.New(`[\pL\pN]+`)
+var word = regexp.MustCompile(`[\pL\pN]+`)
 
 // secrets are the words of a URL that may belong to a token, in lower case. Services put tokens anywhere, so these are
 // all words except those of the host. Comparing words finds a token however its punctuation was escaped.

@@ -5,10 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
-
-	"orch/internal/lazyregexp"
 )
 
 // findings is what `restic check` has said. Each text is its first message of that kind, or "".
@@ -22,11 +21,12 @@ type findings struct {
 }
 
 var (
-	wrongIndexWords = lazyregexp.New(`^pack \w+: (does not exist|unexpected file size)|^error: error loading index`)
-	gapWords        = lazyregexp.New(`not found in (repository|index)$`)
-	unreadableWords = lazyregexp.New(`ciphertext verification failed|(invalid|wrong) data returned`)
-	corruptPack     = lazyregexp.New(`(?:ID does not match, want|^pack) ([0-9a-f]{64})(?:, got| contains \d+ errors)`)
-	corruptSnapshot = lazyregexp.New(`^error: .*<snapshot/([0-9a-f]+)>.*(invalid data returned|too short)`)
+	wrongIndexWords = regexp.MustCompile(`^pack \w+: (does not exist|unexpected file size)|^error: error loading index`)
+	gapWords        = regexp.MustCompile(`not found in (repository|index)$`)
+	unreadableWords = regexp.MustCompile(`ciphertext verification failed|(invalid|wrong) data returned`)
+	corruptPack     = regexp.MustCompile(
+		`(?:ID does not match, want|^pack) ([0-9a-f]{64})(?:, got| contains \d+ errors)`)
+	corruptSnapshot = regexp.MustCompile(`^error: .*<snapshot/([0-9a-f]+)>.*(invalid data returned|too short)`)
 )
 
 // take is a call.take.

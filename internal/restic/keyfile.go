@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
 	"orch/internal/atomicfile"
-	"orch/internal/lazyregexp"
 	"orch/internal/sizelimit"
 	"orch/internal/textfile"
 )
@@ -18,9 +18,9 @@ import (
 const maxKeyFile = 1 << 20
 
 var (
-	trailingComment = lazyregexp.New(`\s+#.*`)
+	trailingComment = regexp.MustCompile(`\s+#.*`)
 	// typesetBoundary matches the first or last line of a PEM block with an en or em dash.
-	typesetBoundary = lazyregexp.New(`[–—]-*(BEGIN|END) `)
+	typesetBoundary = regexp.MustCompile(`[–—]-*(BEGIN|END) `)
 )
 
 // KeyFile has all that is needed to read a target's backups without the cluster.

@@ -8,12 +8,11 @@ import (
 	"net/url"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
-
-	"orch/internal/lazyregexp"
 )
 
 // The variables that Access.Env may have.
@@ -41,8 +40,8 @@ type Location struct {
 }
 
 var (
-	sshName = lazyregexp.New(`^[A-Za-z0-9_:][A-Za-z0-9_.:@-]*$`)
-	layout  = lazyregexp.New(`^(.*)/(volumes/[^/]+/[^/]+|cluster|probe)$`)
+	sshName = regexp.MustCompile(`^[A-Za-z0-9_:][A-Za-z0-9_.:@-]*$`)
+	layout  = regexp.MustCompile(`^(.*)/(volumes/[^/]+/[^/]+|cluster|probe)$`)
 )
 
 // ParseURL checks the URL of a target or a repository. Its errors don't repeat the URL, which may have a password.

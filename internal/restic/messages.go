@@ -5,12 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"unicode"
-
-	"orch/internal/lazyregexp"
 )
 
 var (
@@ -30,30 +29,31 @@ const replaceHint = "`orch backup target add NAME URL --replace` "
 // wrong with the target or the node comes before any conclusion about the repository.
 var causes = []struct {
 	kind   error
-	words  *lazyregexp.Regexp
+	words  *regexp.Regexp
 	advice string
 }{
-	{errHostKey, lazyregexp.New(`Host key verification failed`), replaceHint + "stores a new one"},
-	{errCertificate, lazyregexp.New(`x509: `), "--cacert names the certificate of its CA"},
-	{errFull, lazyregexp.New(`(?i)Save\(<.*(no space left|quota|storage full|minimum free|cap exceeded)|` +
+	{errHostKey, regexp.MustCompile(`Host key verification failed`), replaceHint + "stores a new one"},
+	{errCertificate, regexp.MustCompile(`x509: `), "--cacert names the certificate of its CA"},
+	{errFull, regexp.MustCompile(`(?i)Save\(<.*(no space left|quota|storage full|minimum free|cap exceeded)|` +
 		`[0-9a-f]{64}-tmp-\d+: (no space left|disk quota)`), "make room there, or keep fewer backups"},
-	{errUnwritable, lazyregexp.New(`Save\(<.*SSH_FX_FAILURE`), ""}, // SFTP has no code for a full disk
-	{errDiskFull, lazyregexp.New(`no space left on device|disk quota exceeded`), ""},
-	{errDenied, lazyregexp.New(`(?i)Access Denied|Access Key Id|signature we calculated|403 Forbidden|Load key "|` +
+	{errUnwritable, regexp.MustCompile(`Save\(<.*SSH_FX_FAILURE`), ""}, // SFTP has no code for a full disk
+	{errDiskFull, regexp.MustCompile(`no space left on device|disk quota exceeded`), ""},
+	{errDenied, regexp.MustCompile(`(?i)Access Denied|Access Key Id|signature we calculated|403 Forbidden|Load key "|` +
 		`Permission denied \(`), replaceHint + "changes its credentials"},
-	{errDenied, lazyregexp.New(`(?i)(Save\(<|config file|create repository|/locks/).*` +
+	{errDenied, regexp.MustCompile(`(?i)(Save\(<|config file|create repository|/locks/).*` +
 		`(permission denied|read-only file)`), ""},
-	{ErrWrongPassword, lazyregexp.New(`wrong password or no key found`), ""},
-	{ErrLocked, lazyregexp.New(`repository is already locked`), ""},
-	{errDown, lazyregexp.New(`(?i)dial tcp|connection (refused|reset|lost|closed|timed out)|no route to host|` +
+	{ErrWrongPassword, regexp.MustCompile(`wrong password or no key found`), ""},
+	{ErrLocked, regexp.MustCompile(`repository is already locked`), ""},
+	{errDown, regexp.MustCompile(`(?i)dial tcp|connection (refused|reset|lost|closed|timed out)|no route to host|` +
 		`i/o timeout|resolve hostname|Service (Unavailable|is unable)|Bad Gateway|` +
 		`ssh command exited|start the sftp session`), ""},
-	{ErrNoRepository, lazyregexp.New(`(unable to open config file: |^Stat\(<config/).*` + notFound +
+	{ErrNoRepository, regexp.MustCompile(`(unable to open config file: |^Stat\(<config/).*` + notFound +
 		`|repository does not exist`), ""},
-	{ErrNoSnapshot, lazyregexp.New(`no matching ID found|(Load\(<snapshot/|failed to find snapshot).*` + notFound), ""},
-	{ErrDamaged, lazyregexp.New(`config or key \w+ is damaged|repository already contains keys`),
+	{ErrNoSnapshot,
+		regexp.MustCompile(`no matching ID found|(Load\(<snapshot/|failed to find snapshot).*` + notFound), ""},
+	{ErrDamaged, regexp.MustCompile(`config or key \w+ is damaged|repository already contains keys`),
 		"if it has never had a backup, its creation was interrupted: delete its folder on the target"},
-	{ErrDamaged, lazyregexp.New(`ciphertext verification failed|not found in (repository|index)|[uU]nknown blob|` +
+	{ErrDamaged, regexp.MustCompile(`ciphertext verification failed|not found in (repository|index)|[uU]nknown blob|` +
 		`invalid data returned|wrong data returned|does not match id|config file has zero size|` +
 		`blob <\S+> not found|Data seems to be missing|` +
 		`(Load\(<(data|index)/|StreamPack).*(` + notFound + `|too short|range is not satisfiable)`),
@@ -64,8 +64,8 @@ var causes = []struct {
 const notFound = `(no such file or directory|file does not exist|specified (key|bucket) does not exist)`
 
 var (
-	skipped = lazyregexp.New(`^Ignoring |could not load snapshot`)
-	gone    = lazyregexp.New(`no matching ID found|` + notFound)
+	skipped = regexp.MustCompile(`^Ignoring |could not load snapshot`)
+	gone    = regexp.MustCompile(`no matching ID found|` + notFound)
 )
 
 // isSkip reports whether a message says that restic has ignored a snapshot that may exist. It exits with 0 then.
@@ -74,8 +74,8 @@ func isSkip(line string) bool {
 }
 
 // noise matches lines that add nothing: stack traces, and advice that isn't orch's.
-var noise = lazyregexp.New(`^(github\.com/|golang\.org/|main\.|runtime\.|[^ ]+\.(go|s):\d+$|Is there a repository|` +
-	`the .unlock. command|storage ID|(s3:|sftp:|/)[^ ]*$|@)|signal interrupt received`)
+var noise = regexp.MustCompile(`^(github\.com/|golang\.org/|main\.|runtime\.|[^ ]+\.(go|s):\d+$|` +
+	`Is there a repository|the .unlock. command|storage ID|(s3:|sftp:|/)[^ ]*$|@)|signal interrupt received`)
 
 // failure is an error of restic itself.
 type failure struct {
@@ -207,7 +207,7 @@ func (m *messages) quote() string {
 	return quote(slices.Compact([]string{m.lines[0], m.lines[len(m.lines)-1]})...)
 }
 
-var retrying = lazyregexp.New(`^Fatal: | returned error, retrying after [^:]*`)
+var retrying = regexp.MustCompile(`^Fatal: | returned error, retrying after [^:]*`)
 
 func quote(lines ...string) string {
 	for i, line := range lines {

@@ -8,10 +8,9 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
-
-	"orch/internal/lazyregexp"
 )
 
 // Check says how closely Repair looks.
@@ -124,7 +123,7 @@ func (r Repository) checkData(ctx context.Context, c Check) (findings, error) {
 }
 
 // indexWords say that a file of the index is unreadable, or may be lost.
-var indexWords = lazyregexp.New(`<index/|not found in (repository|index)|[uU]nknown blob|blob <\S+> not found`)
+var indexWords = regexp.MustCompile(`<index/|not found in (repository|index)|[uU]nknown blob|blob <\S+> not found`)
 
 // readWithNewIndex rebuilds the index from the packs, and repeats a read that has failed with the given messages.
 func (r Repository) readWithNewIndex(ctx context.Context, c call, said *messages) (*messages, error) {

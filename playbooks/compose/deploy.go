@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
-
-	"orch/internal/lazyregexp"
 )
 
 // deploy reads deploy, whose parts are arguments of their own in orch.
@@ -85,7 +84,7 @@ func (im *importer) placement(s *service, at []string, v any) {
 	}
 }
 
-var compare = lazyregexp.New(`\s*(==|!=)\s*`)
+var compare = regexp.MustCompile(`\s*(==|!=)\s*`)
 
 func (im *importer) restartPolicy(s *service, at []string, v any) {
 	if s.job {

@@ -3,12 +3,11 @@ package compose
 import (
 	"bytes"
 	"fmt"
-
-	"orch/internal/lazyregexp"
+	"regexp"
 )
 
 // foreignByte matches how quote writes a byte that isn't UTF-8, in a line that isn't a comment.
-var foreignByte = lazyregexp.New(`^\s*(?:[^#\s].*[^\\]|[^#\s\\])?(?:\\\\)*\\x([89a-f][0-9a-f])`)
+var foreignByte = regexp.MustCompile(`^\s*(?:[^#\s].*[^\\]|[^#\s\\])?(?:\\\\)*\\x([89a-f][0-9a-f])`)
 
 // foreignBytes returns a problem for each value that a playbook can't hold, because it comes from a file of variables
 // that isn't UTF-8. Such a file is not refused as a whole: its comments, secrets and unused variables do no harm.

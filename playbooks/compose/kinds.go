@@ -2,11 +2,10 @@ package compose
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
-
-	"orch/internal/lazyregexp"
 )
 
 // This file turns values of Compose into those of the same kind in a playbook. A variable that is all of a value gets
@@ -105,7 +104,7 @@ func boolean(b bool) node {
 	return nil
 }
 
-var size = lazyregexp.New(`^\s*([0-9]+(?:\.[0-9]+)?)\s*([kmgtKMGT]?)i?[bB]?\s*$`)
+var size = regexp.MustCompile(`^\s*([0-9]+(?:\.[0-9]+)?)\s*([kmgtKMGT]?)i?[bB]?\s*$`)
 
 // sizeOf converts a size such as 512m, which counts in powers of 1024.
 func sizeOf(s string) (node, error) {

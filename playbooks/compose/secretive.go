@@ -1,10 +1,9 @@
 package compose
 
 import (
+	"regexp"
 	"slices"
 	"strings"
-
-	"orch/internal/lazyregexp"
 )
 
 // This file finds the passwords, tokens and keys of a project.
@@ -23,7 +22,7 @@ var harmless = []string{
 	"LOCATION", "DURATION",
 }
 
-var boundary = lazyregexp.New(`[^A-Za-z0-9]+|([a-z0-9])([A-Z])`)
+var boundary = regexp.MustCompile(`[^A-Za-z0-9]+|([a-z0-9])([A-Z])`)
 
 // secretive reports whether a variable of this name holds a secret.
 func secretive(name string) bool {
@@ -49,7 +48,7 @@ func plainValue(s string) bool {
 }
 
 // credentials matches the password in a URL.
-var credentials = lazyregexp.New(`(://[^/@:\s]*:)([^/@\s]+)(@)`)
+var credentials = regexp.MustCompile(`(://[^/@:\s]*:)([^/@\s]+)(@)`)
 
 // mayHoldSecret reports whether the string at a path can have a secret's value in a playbook.
 func mayHoldSecret(path []string) bool {

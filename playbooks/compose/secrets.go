@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"regexp"
 	"strings"
-
-	"orch/internal/lazyregexp"
 )
 
 // secret is a secret() of the playbook.
@@ -88,8 +87,8 @@ func (im *importer) addSecret(s *secret, scope, name string) {
 }
 
 var (
-	invalid       = lazyregexp.New(`[^a-z0-9]+`)
-	invalidInName = lazyregexp.New(`^[^A-Za-z0-9]+|[^A-Za-z0-9._-]+`)
+	invalid       = regexp.MustCompile(`[^a-z0-9]+`)
+	invalidInName = regexp.MustCompile(`^[^A-Za-z0-9]+|[^A-Za-z0-9._-]+`)
 )
 
 // externalName returns a name with the stack in it, as such names are those of the cluster.

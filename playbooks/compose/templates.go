@@ -1,10 +1,9 @@
 package compose
 
 import (
+	"regexp"
 	"slices"
 	"strings"
-
-	"orch/internal/lazyregexp"
 )
 
 // verbatimKey says whether templates such as {{.Service.Name}} are meant for the program, as with Docker Compose, or
@@ -12,7 +11,7 @@ import (
 const verbatimKey = "x-orch-verbatim"
 
 // swarmField matches the fields of Docker Swarm's templates.
-var swarmField = lazyregexp.New(`\.(Task|Node|Service)\.[A-Z][A-Za-z]*`)
+var swarmField = regexp.MustCompile(`\.(Task|Node|Service)\.[A-Z][A-Za-z]*`)
 
 // isVerbatim returns the value of verbatimKey that applies to a path, and whether the project sets one.
 func (im *importer) isVerbatim(path []string) (verbatim, set bool) {
@@ -46,7 +45,7 @@ var templates = map[string]string{
 	".Node.Hostname": "task.node", ".Node.ID": "task.node",
 }
 
-var template = lazyregexp.New(`{{\s*(\.[A-Z][A-Za-z]+\.[A-Z][A-Za-z]+)\s*}}`)
+var template = regexp.MustCompile(`{{\s*(\.[A-Z][A-Za-z]+\.[A-Z][A-Za-z]+)\s*}}`)
 
 // fillTemplates returns the string at a path with a use of a task's attribute for each of Swarm's templates.
 func (im *importer) fillTemplates(s string, path []string) text {

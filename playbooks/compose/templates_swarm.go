@@ -3,10 +3,9 @@ package compose
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
-
-	"orch/internal/lazyregexp"
 )
 
 // Swarm's templates are defined by Context in moby/swarmkit's template/context.go, and their places by
@@ -31,7 +30,7 @@ func (im *importer) noteTemplate(path []string) {
 }
 
 // constantTemplate matches the templates that are the same for all tasks: a service's label or ID, and the system.
-var constantTemplate = lazyregexp.New(`{{\s*(?:index\s+\.Service\.Labels\s+["\x60]([^"\x60]+)["\x60]|` +
+var constantTemplate = regexp.MustCompile(`{{\s*(?:index\s+\.Service\.Labels\s+["\x60]([^"\x60]+)["\x60]|` +
 	`\.Service\.Labels\.(\w+)|(\.Service\.ID|\.Node\.Platform\.OS))\s*}}`)
 
 // fillConstants replaces the templates in s, the string at a path, whose values the project has.

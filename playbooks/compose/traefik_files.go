@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"regexp"
 	"strings"
-
-	"orch/internal/lazyregexp"
 )
 
 // proxyMount is something that Traefik's container mounts.
@@ -142,8 +141,8 @@ func (im *importer) proxyFolder(p *proxy, dir string) (files []string, err error
 }
 
 var (
-	envTemplate   = lazyregexp.New("{{-?\\s*env\\s+[\"`](\\w+)[\"`]\\s*-?}}")
-	otherTemplate = lazyregexp.New(`(?m)^\s*[^#\s].*{{|^\s*{{`)
+	envTemplate   = regexp.MustCompile("{{-?\\s*env\\s+[\"`](\\w+)[\"`]\\s*-?}}")
+	otherTemplate = regexp.MustCompile(`(?m)^\s*[^#\s].*{{|^\s*{{`)
 )
 
 // fileProvider returns the dynamic configuration in the files of Traefik's file provider. They are Go templates

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/mattn/go-shellwords"
-
-	"orch/internal/lazyregexp"
 )
 
 // proxy is one Traefik with its configuration.
@@ -47,7 +46,7 @@ func (im *importer) traefikVersion(s *service) (tag string, ok bool) {
 	return strings.TrimPrefix(tag, "v"), name == "traefik"
 }
 
-var traefikFlag = lazyregexp.New(`(?i)--(providers\.(docker|swarm)|entrypoints\.[\w-]+\.address)\b`)
+var traefikFlag = regexp.MustCompile(`(?i)--(providers\.(docker|swarm)|entrypoints\.[\w-]+\.address)\b`)
 
 // isTraefik reports whether a service runs Traefik, also from an image of its own.
 func (im *importer) isTraefik(s *service) bool {
@@ -299,7 +298,7 @@ func isAnyAddress(ip string) bool {
 }
 
 // usualEntryPoint matches the names that Traefik's manual and most projects give to the public ports 80 and 443.
-var usualEntryPoint = lazyregexp.New(`(?i)^(?:(web|http|insecure|web[-_]?insecure|80)|` +
+var usualEntryPoint = regexp.MustCompile(`(?i)^(?:(web|http|insecure|web[-_]?insecure|80)|` +
 	`(web[-_]?secured?|https|secure|443))$`)
 
 // assumedEntryPoint returns an entry point of a Traefik that isn't in the project. "" stands for the default ones.

@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"go.starlark.net/syntax"
-
-	"orch/internal/lazyregexp"
 )
 
 // literals are strings that the formatter, which was made for BUILD files, doesn't
@@ -21,7 +19,7 @@ type literals struct {
 	raw  []string
 }
 
-var escapes = lazyregexp.New(`[^\x00-\x7f]|\\[xuU0-7]`)
+var escapes = regexp.MustCompile(`[^\x00-\x7f]|\\[xuU0-7]`)
 
 // hide replaces these literals in a source.
 func (l *literals) hide(f *syntax.File, src []byte) []byte {

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"net/url"
 	"path"
+	"regexp"
 	"strings"
-
-	"orch/internal/lazyregexp"
 )
 
 // Kind is how the packages of a source are fetched.
@@ -25,9 +24,9 @@ const (
 const Placeholder = "{version}"
 
 var (
-	archiveName = lazyregexp.New(`\.(tar|tar\.gz|tgz)$`)
-	scpAddress  = lazyregexp.New(`^\w[\w.-]*@\w[\w.-]*:[^-].*$`)
-	hostAndPath = lazyregexp.New(`^[\w-]+(\.[\w-]+)+/`)
+	archiveName = regexp.MustCompile(`\.(tar|tar\.gz|tgz)$`)
+	scpAddress  = regexp.MustCompile(`^\w[\w.-]*@\w[\w.-]*:[^-].*$`)
+	hostAndPath = regexp.MustCompile(`^[\w-]+(\.[\w-]+)+/`)
 )
 
 // KindOf returns the kind of a source, or an error if it isn't one.

@@ -2,12 +2,12 @@ package packages
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/mod/semver"
 
-	"orch/internal/lazyregexp"
 	"orch/internal/spelling"
 )
 
@@ -55,7 +55,7 @@ type Host struct {
 	Ops     []string // names of the functions of r, the argument of strategies
 }
 
-var hostRelease = lazyregexp.New(`^v?(\d+\.\d+\.\d+(?:-[0-9A-Za-z.-]+)?)(?:\+.*)?$`)
+var hostRelease = regexp.MustCompile(`^v?(\d+\.\d+\.\d+(?:-[0-9A-Za-z.-]+)?)(?:\+.*)?$`)
 
 // Check returns an error if the package needs a newer orch. name is that of the package in the error. If the module has
 // a name, the error recommends an older version of it.

@@ -1,41 +1,40 @@
 package playtest
 
 import (
+	"regexp"
 	"strings"
 
 	"go.starlark.net/starlark"
-
-	"orch/internal/lazyregexp"
 )
 
 // rewordings leads from today's wording of reasons to the released one, which users' tests compare. The patterns are
 // narrow, so that they leave a strategy's own texts alone.
 var rewordings = []struct {
 	hint     string // part of every match; it spares most texts the pattern
-	pattern  *lazyregexp.Regexp
+	pattern  *regexp.Regexp
 	released string
 }{
-	{"interrupted", lazyregexp.New(`interrupted by the rollback`), "the rollout is rolled back"},
-	{"was rolled", lazyregexp.New(`(release \d+) was rolled back`), "$1 is rolled back"},
-	{"restarting", lazyregexp.New(`restarting (in a moment|after \d+ failures)`), "restarts $1"},
-	{"making", lazyregexp.New(`making (room for the next version)`), "makes $1"},
-	{"so far", lazyregexp.New(`(\d+ of \d+) so far, `), "$1 are, "},
-	{"its repl", lazyregexp.New(`its replacement has to wait:`), "its successor waits:"},
-	{"its repl", lazyregexp.New(`its replacement can't start yet:`), "its successor"},
-	{"pausing", lazyregexp.New(`(^|is updating: |Z\): )pausing (for \d\w*)( \(|;|$)`), "${1}pauses $2$3"},
-	{"analyzing", lazyregexp.New(`analyzing (.*: \d+ of \d+ samples)`), "watches $1"},
-	{"waiting", lazyregexp.New(`waiting for old tasks to stop and (make room)`), "waits until tasks that go $1"},
-	{", after", lazyregexp.New(`(its turn didn't come|updating: waiting for its turn in release \d+), `), "$1: "},
-	{"waiting", lazyregexp.New(`(\w\.[\w-]+) is waiting`), "$1 waits"},
-	{"waiting", lazyregexp.New(`waiting for (\d+) tasks` + toBeHealthy), "waits until $1 slots are healthy"},
-	{"waiting", lazyregexp.New(`waiting for (\S+\.\S+ and \S+)` + toBeHealthy), "waits until $1 are healthy"},
-	{"waiting", lazyregexp.New(`waiting for (\S+\.\S+)` + toBeHealthy), "waits until $1 is healthy"},
-	{"waiting", lazyregexp.New(`waiting (for (an operator: orch|its turn in|its first good|the \w+ of volume)|` +
+	{"interrupted", regexp.MustCompile(`interrupted by the rollback`), "the rollout is rolled back"},
+	{"was rolled", regexp.MustCompile(`(release \d+) was rolled back`), "$1 is rolled back"},
+	{"restarting", regexp.MustCompile(`restarting (in a moment|after \d+ failures)`), "restarts $1"},
+	{"making", regexp.MustCompile(`making (room for the next version)`), "makes $1"},
+	{"so far", regexp.MustCompile(`(\d+ of \d+) so far, `), "$1 are, "},
+	{"its repl", regexp.MustCompile(`its replacement has to wait:`), "its successor waits:"},
+	{"its repl", regexp.MustCompile(`its replacement can't start yet:`), "its successor"},
+	{"pausing", regexp.MustCompile(`(^|is updating: |Z\): )pausing (for \d\w*)( \(|;|$)`), "${1}pauses $2$3"},
+	{"analyzing", regexp.MustCompile(`analyzing (.*: \d+ of \d+ samples)`), "watches $1"},
+	{"waiting", regexp.MustCompile(`waiting for old tasks to stop and (make room)`), "waits until tasks that go $1"},
+	{", after", regexp.MustCompile(`(its turn didn't come|updating: waiting for its turn in release \d+), `), "$1: "},
+	{"waiting", regexp.MustCompile(`(\w\.[\w-]+) is waiting`), "$1 waits"},
+	{"waiting", regexp.MustCompile(`waiting for (\d+) tasks` + toBeHealthy), "waits until $1 slots are healthy"},
+	{"waiting", regexp.MustCompile(`waiting for (\S+\.\S+ and \S+)` + toBeHealthy), "waits until $1 are healthy"},
+	{"waiting", regexp.MustCompile(`waiting for (\S+\.\S+)` + toBeHealthy), "waits until $1 is healthy"},
+	{"waiting", regexp.MustCompile(`waiting (for (an operator: orch|its turn in|its first good|the \w+ of volume)|` +
 		`until (job ("|task)|the move, |\S+ (is \w+:|has (a task|a node|ended|stopped using)|which was lost))|` +
 		`a few seconds for its former)`), "waits $1"},
-	{"to restore", lazyregexp.New(`ended, to restore the snapshot`), "ended, as the data goes back"},
-	{"", lazyregexp.New(`(` + beforeDuration + `\d+h)\b`), "${1}0m"},
-	{"", lazyregexp.New(`(` + beforeDuration + `(\d+h)?\d+m)\b`), "${1}0s"},
+	{"to restore", regexp.MustCompile(`ended, to restore the snapshot`), "ended, as the data goes back"},
+	{"", regexp.MustCompile(`(` + beforeDuration + `\d+h)\b`), "${1}0m"},
+	{"", regexp.MustCompile(`(` + beforeDuration + `(\d+h)?\d+m)\b`), "${1}0s"},
 }
 
 const (

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	chance "math/rand/v2"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -16,7 +17,6 @@ import (
 
 	"orch/agent/dataplane/accesslog"
 	"orch/engine/api"
-	"orch/internal/lazyregexp"
 )
 
 // Span is a request that is being traced.
@@ -26,7 +26,7 @@ type Span struct {
 	start             time.Time
 }
 
-var traceparentForm = lazyregexp.New(`^[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]([0-9a-f])(-|$)`)
+var traceparentForm = regexp.MustCompile(`^[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]([0-9a-f])(-|$)`)
 
 // Start returns the span of a request to a route's path, or nil if it isn't sampled. A request with a valid
 // traceparent is sampled if its parent is.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"time"
 
 	"github.com/distribution/reference"
@@ -15,7 +16,6 @@ import (
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/bytesize"
-	"orch/internal/lazyregexp"
 )
 
 // ensureImage pulls the image unless this node has it. With the pull policy "always"
@@ -121,7 +121,7 @@ func (r *Runtime) pull(ctx context.Context, stack, ref string, progress func(str
 }
 
 // deniedPull matches the refusals that Docker reports as a missing image or as its own failure.
-var deniedPull = lazyregexp.New(`pull access denied|no basic auth credentials|unauthorized: |401 Unauthorized`)
+var deniedPull = regexp.MustCompile(`pull access denied|no basic auth credentials|unauthorized: |401 Unauthorized`)
 
 // readPull reads Docker's stream of progress messages to its end, and reports the
 // download's progress at most twice a second.

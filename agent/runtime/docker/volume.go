@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +17,6 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
-	"orch/internal/lazyregexp"
 )
 
 // Volumes returns all volumes of the daemon. A stack may declare any of them as external.
@@ -35,7 +35,7 @@ func (r *Runtime) Volumes(ctx context.Context) ([]task.Volume, error) {
 }
 
 // managedName matches the results of api.VolumeName.
-var managedName = lazyregexp.New(`^orch(?:-([1-9][0-9]{0,17}))?_([a-z0-9][a-z0-9-]*)_(.+)$`)
+var managedName = regexp.MustCompile(`^orch(?:-([1-9][0-9]{0,17}))?_([a-z0-9][a-z0-9-]*)_(.+)$`)
 
 // identify returns whose a volume is.
 func (r *Runtime) identify(v *volume.Volume) task.Volume {
@@ -106,7 +106,7 @@ func (r *Runtime) namedVolumes(ctx context.Context) (names []string, all bool) {
 }
 
 // anonymous matches the names that Docker gives to volumes.
-var anonymous = lazyregexp.New("^[0-9a-f]{64}$")
+var anonymous = regexp.MustCompile("^[0-9a-f]{64}$")
 
 // RemoveVolume deletes a volume that Volumes returned, and the containers of ended tasks that still have it. It fails
 // if any other container has it.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -15,7 +16,6 @@ import (
 	"orch/cmd/internal/local"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
-	"orch/internal/lazyregexp"
 )
 
 func clusterAdvertise() *cobra.Command {
@@ -61,7 +61,7 @@ guesses again whenever the host loses it.`,
 }
 
 // hostName matches names whose last label isn't a number, so that a mistyped IP address is none.
-var hostName = lazyregexp.New(`^([A-Za-z0-9_-]+\.)*[0-9_-]*[A-Za-z][A-Za-z0-9_-]*\.?$`)
+var hostName = regexp.MustCompile(`^([A-Za-z0-9_-]+\.)*[0-9_-]*[A-Za-z][A-Za-z0-9_-]*\.?$`)
 
 // parseHost checks an IP address or a name without a port.
 func parseHost(text string) (string, error) {

@@ -3,6 +3,7 @@ package draft
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -10,14 +11,13 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/internal/lazyregexp"
 )
 
 // recordsSources is the command set since which a release has a source.
 const recordsSources = 12
 
 // commitID matches Git's SHA-1 and SHA-256 ids.
-var commitID = lazyregexp.New(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
+var commitID = regexp.MustCompile(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
 
 // givenSource returns what a release records of the source that a client has sent.
 func givenSource(given *api.Source) (out *api.Source, err error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -11,7 +12,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
-	"orch/internal/lazyregexp"
 	"orch/internal/span"
 )
 
@@ -25,7 +25,7 @@ func Text(op *api.Op) string { return op.Kind + afterKind(op, time.Duration.Stri
 // Details returns what Label says about an op besides its kind: "web.1 web.2, start-first".
 func Details(op *api.Op) string { return strings.TrimLeft(afterKind(op, span.Format), ",: ") }
 
-var resultDuration = lazyregexp.New(`(no (signal "[^"]*"|answer) within|(requests|version) in) (\d+h)?\d+m0s`)
+var resultDuration = regexp.MustCompile(`(no (signal "[^"]*"|answer) within|(requests|version) in) (\d+h)?\d+m0s`)
 
 // Readable shortens the durations in the result of an op, or in a reason that quotes one. Results have them in Go's
 // form, which strategies and their tests may rely on.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +16,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
-	"orch/internal/lazyregexp"
 )
 
 // Important are the types of events that a webhook gets unless it names others: those after which somebody may have to
@@ -87,7 +87,7 @@ type body struct {
 	Source *api.Source `json:"source,omitempty"`
 }
 
-var markdown = lazyregexp.New("[][()<>*_~|`\\\\]")
+var markdown = regexp.MustCompile("[][()<>*_~|`\\\\]")
 
 // sourceEscapes keeps a commit's subject from being rendered as Markdown. Slack would show backslashes, so its format
 // only breaks the links that Mattermost would render.
@@ -129,7 +129,7 @@ func Body(format, template, cluster string, e *api.Event) []byte {
 }
 
 // mention matches @ at the start of a word, so not in an email address or an image's digest.
-var mention = lazyregexp.New(`(^|[^a-zA-Z0-9])@+`)
+var mention = regexp.MustCompile(`(^|[^a-zA-Z0-9])@+`)
 
 // slackText returns a text that notifies nobody in Slack, where mentions are in angle brackets, or in Mattermost, where
 // every @name is one. Mattermost has no escape for that, but a zero-width space separates the name from the @.

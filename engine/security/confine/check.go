@@ -3,11 +3,11 @@ package confine
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
-	"orch/internal/lazyregexp"
 )
 
 // listedReaches is how many reaches a refusal describes.
@@ -54,7 +54,7 @@ func allowCommand(holder, grant string) string {
 	return fmt.Sprintf("`orch operator allow %s %s`", shellWord(holder), shellWord(grant))
 }
 
-var plainWord = lazyregexp.New(`^[\w@%+=:,./-]+$`)
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
 // shellWord quotes a word for a shell. An admin pastes it, and it comes from a playbook that they don't trust.
 func shellWord(word string) string {

@@ -1,12 +1,12 @@
 package confine
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
-	"orch/internal/lazyregexp"
 )
 
 func (f *finder) mount(m *api.Mount) {
@@ -24,7 +24,7 @@ func (f *finder) mount(m *api.Mount) {
 }
 
 // tmpfsOptions matches the mount options with which a volume of type tmpfs is nothing else.
-var tmpfsOptions = lazyregexp.New(`^((size|uid|gid|mode|nr_inodes)=\w+(,|$)|(noexec|nosuid|nodev|rw)(,|$))*$`)
+var tmpfsOptions = regexp.MustCompile(`^((size|uid|gid|mode|nr_inodes)=\w+(,|$)|(noexec|nosuid|nodev|rw)(,|$))*$`)
 
 func (f *finder) volume(v *api.VolumeSpec) {
 	if f.used[v] = true; v == nil {
@@ -68,4 +68,4 @@ func optionGrant(kind, key, value string) string {
 	return kind + ":" + key + "=" + value
 }
 
-var credential = lazyregexp.New(`(?i)(pass|password|secret|token|key)=`)
+var credential = regexp.MustCompile(`(?i)(pass|password|secret|token|key)=`)

@@ -7,12 +7,12 @@ import (
 	"net/netip"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"orch/engine/api"
-	"orch/internal/lazyregexp"
 )
 
 // isOpaque reports whether the placeholders in a path may lead out of the folder that it starts with. A node's label
@@ -55,7 +55,7 @@ func coversOption(granted, needed string) bool {
 	return granted == key
 }
 
-var capabilityName = lazyregexp.New(`^[A-Z][A-Z_]*$`)
+var capabilityName = regexp.MustCompile(`^[A-Z][A-Z_]*$`)
 
 func capability(name string) string { return strings.TrimPrefix(strings.ToUpper(name), "CAP_") }
 

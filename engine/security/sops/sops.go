@@ -7,12 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-
-	"orch/internal/lazyregexp"
 )
 
 // SOPS encrypts each value of a document with one data key, and that key for each recipient. Its own library would
@@ -31,7 +30,7 @@ type value struct {
 	path string // as it is authenticated: "db:password:"
 }
 
-var ciphertext = lazyregexp.New(`^ENC\[AES256_GCM,data:([^,]*),iv:([^,]+),tag:([^,]+),type:(\w+)\]$`)
+var ciphertext = regexp.MustCompile(`^ENC\[AES256_GCM,data:([^,]*),iv:([^,]+),tag:([^,]+),type:(\w+)\]$`)
 
 func (k Key) sops(file []byte, path string) ([]byte, error) {
 	d := parse(file)

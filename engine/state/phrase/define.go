@@ -16,9 +16,8 @@ type wording struct {
 	durations   uint8 // a bit for each argument that is one
 }
 
-// wordings has all codes. It doesn't change once the package is initialized. Growing it would allocate twice as much
-// at the start of every command.
-var wordings = make(map[string]wording, 400)
+// wordings has all codes. It doesn't change once the package is initialized.
+var wordings = map[string]wording{}
 
 // operand is what a phrase may hold. Other phrases come last.
 type operand interface {

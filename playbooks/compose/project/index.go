@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +13,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/tree"
 	"go.yaml.in/yaml/v3"
 
-	"orch/internal/lazyregexp"
 	"orch/internal/sizelimit"
 	"orch/internal/textfile"
 	"orch/playbooks/compose"
@@ -131,7 +131,7 @@ func textError(name string, err *textfile.Error) error {
 	return &compose.Error{Problems: []compose.Note{{Place: at, Text: err.Text}}}
 }
 
-var yamlLine = lazyregexp.New(`line ([0-9]+): (.*)`)
+var yamlLine = regexp.MustCompile(`line ([0-9]+): (.*)`)
 
 // syntax returns an error of the YAML parser with its place.
 func (ix *index) syntax(name string, err error) error {

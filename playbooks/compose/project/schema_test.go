@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/schema"
-	"github.com/santhosh-tekuri/jsonschema/v6"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -40,57 +39,6 @@ func TestSchema(t *testing.T) {
 		err := schema.Validate(model)
 		if (err == nil) != (want == "") || err != nil && !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", service, err, want)
-		}
-	}
-}
-
-const dialect = `"$schema": "https://json-schema.org/draft/2020-12/schema"`
-
-func compile(text string) (*jsonschema.Schema, error) {
-	doc, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
-	if err != nil {
-		return nil, err
-	}
-	c := jsonschema.NewCompiler()
-	if err := c.AddResource("s", doc); err != nil {
-		return nil, err
-	}
-	return c.Compile("s")
-}
-
-// In the specification, an earlier alternative hides these faults.
-func TestSchemaLimitsAndAlternatives(t *testing.T) {
-	for keywords, allowed := range map[string]map[any]bool{
-		`"minimum": -1, "maximum": 1`:                   {-2.0: false, -1.0: true, 1.0: true, 1.5: false, "2": true},
-		`"type": "integer"`:                             {1.0: true, 1.5: false},
-		`"anyOf": [{"type": "number"}, {"minimum": 1}]`: {2.0: true, 0.0: true},
-		`"anyOf": [{"type": "string"}, {"minimum": 1}]`: {0.0: false},
-		`"oneOf": [{"type": "number"}, {"minimum": 1}]`: {2.0: false, 0.0: true},
-	} {
-		s, err := compile("{" + dialect + ", " + keywords + "}")
-		if err != nil {
-			t.Fatal(err)
-		}
-		for v, want := range allowed {
-			if err := s.Validate(v); (err == nil) != want {
-				t.Errorf("%s with %#v: %v", keywords, v, err)
-			}
-		}
-	}
-}
-
-// What the validator doesn't implement is refused, not skipped.
-func TestSchemaFailsClosed(t *testing.T) {
-	for _, text := range []string{
-		`{"$schema": "http://json-schema.org/draft-07/schema#"}`,
-		`{` + dialect + `, "items": {"format": "duration"}}`,
-		`{` + dialect + `, "properties": {"a": {"minLength": 1}}}`,
-		`{` + dialect + `, "enum": [1]}`,
-		`{` + dialect + `, "oneOf": [{"$ref": "other.json"}]}`,
-		`{` + dialect + `, "patternProperties": {"(": true}}`,
-	} {
-		if _, err := compile(text); err == nil {
-			t.Errorf("%s compiles", text)
 		}
 	}
 }

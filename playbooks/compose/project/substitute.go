@@ -3,11 +3,11 @@ package project
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/template"
 
-	"orch/internal/lazyregexp"
 	"orch/playbooks/compose"
 )
 
@@ -151,7 +151,7 @@ func (s *substitution) finish() {
 	}
 }
 
-var reference = lazyregexp.New(`^\$\{?([A-Za-z_][A-Za-z0-9_]*)(:?[-+?])?`)
+var reference = regexp.MustCompile(`^\$\{?([A-Za-z_][A-Za-z0-9_]*)(:?[-+?])?`)
 
 // pieces splits a string into literal text and uses of variables.
 func pieces(s string) func(yield func(piece string, isUse bool) bool) {

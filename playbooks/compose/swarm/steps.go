@@ -2,11 +2,11 @@ package swarm
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"orch/internal/lazyregexp"
 	"orch/playbooks/compose"
 )
 
@@ -101,7 +101,7 @@ func freeing(ports []string) string {
 }
 
 // plainName matches the names of variables that a shell and sed take as they are.
-var plainName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*$`)
+var plainName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // inEnvironment returns the secrets of a playbook that are variables of services in the Swarm, or parts of some.
 func (s *Stack) inEnvironment(all []compose.Secret) (found []Secret) {
@@ -136,7 +136,7 @@ func (s *Stack) secrets() (all []Secret) {
 	return all
 }
 
-var safe = lazyregexp.New(`^[A-Za-z0-9_@%+=:,./-]+$`)
+var safe = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
 
 // quote returns a word as a shell reads it: names and paths in a Swarm may have any character.
 func quote(s string) string {

@@ -8,11 +8,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"orch/internal/lazyregexp"
 	"orch/internal/wake"
 	"orch/playbooks/packages"
 )
@@ -77,7 +77,7 @@ func noTag(ctx context.Context, address, version string) error {
 }
 
 // busy matches what git prints if a server limits requests or fails, which may be over soon.
-var busy = lazyregexp.New(`returned error: (429|5\d\d)`)
+var busy = regexp.MustCompile(`returned error: (429|5\d\d)`)
 
 // git runs git in the bare repository dir, if that is not empty, and returns its output. It retries like the client for
 // registries.
