@@ -112,7 +112,7 @@ func (e *Engine) isStalled() bool { return e.store.Stalled() >= stalledAfter }
 
 func (e *Engine) whyNoLeader() string {
 	if e.isStalled() {
-		return "the new leader has not been able to commit anything yet: `orch cluster doctor`"
+		return "the new leader has not been able to commit anything yet: `orch doctor`"
 	}
 	return "no leader: " + e.whyNoQuorum()
 }

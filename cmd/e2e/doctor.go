@@ -10,7 +10,7 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
-// Doctor checks the rule for `orch cluster doctor` in a test of a fault: while a service can't serve or the cluster
+// Doctor checks the rule for `orch doctor` in a test of a fault: while a service can't serve or the cluster
 // can't write, it exits with code 1 and names the cause, and once the cluster has healed it exits with code 0.
 type Doctor struct {
 	T *testing.T
@@ -50,9 +50,9 @@ func (d Doctor) await(what string, is func(out string, err error) bool) {
 	var out []byte
 	var err error
 	if !Becomes(Awaited, func() bool {
-		out, err = d.Command("cluster", "doctor").CombinedOutput()
+		out, err = d.Command("doctor").CombinedOutput()
 		return is(string(out), err)
 	}) {
-		d.T.Fatalf("orch cluster doctor doesn't %s: %v\n%s", what, err, out)
+		d.T.Fatalf("orch doctor doesn't %s: %v\n%s", what, err, out)
 	}
 }

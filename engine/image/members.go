@@ -48,7 +48,7 @@ func (s *Service) MayLeave(ctx context.Context, engine string) error {
 			hasIt := slices.ContainsFunc(all.holders(l.DiffId), func(r report) bool { return r.ID == engine })
 			if hasIt && len(others.holders(l.DiffId)) < needed {
 				return fmt.Errorf("too few other engines have image %s of stack %q yet: try again once "+
-					"`orch image ls` shows their copies; if they don't appear, see `orch cluster doctor`",
+					"`orch image ls` shows their copies; if they don't appear, see `orch doctor`",
 					short(image.Id), image.Stack)
 			}
 		}

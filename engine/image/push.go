@@ -64,7 +64,7 @@ func (s *Service) checkRoom(all reports, layers []*api.Layer) error {
 	if len(voters)-len(problems) >= majority(len(voters)) {
 		return nil
 	}
-	wayOut := "see `orch cluster doctor`"
+	wayOut := "see `orch doctor`"
 	if code == connect.CodeResourceExhausted {
 		wayOut = makeRoom
 	}

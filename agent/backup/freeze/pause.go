@@ -40,7 +40,7 @@ func (p *Pause) Thaw() (time.Duration, error) {
 	case <-p.over:
 	case <-time.After(thawTimeout):
 		const stuck = "the runtime has not confirmed within %s that the tasks are thawed, and orch keeps trying: " +
-			"see `orch cluster doctor`"
+			"see `orch doctor`"
 		if cause != errAsked {
 			return 0, fmt.Errorf("%v; "+stuck, cause, thawTimeout)
 		}

@@ -37,7 +37,7 @@ stack("shop", services = [service(name, command = ["sh", "-c", count % name.uppe
 	f.refused("n1", "), used by shop/queue.1\n"+command, "node", "drain", "n2", "--wait")
 	shows(command, "ps")
 	shows(command, "explain", "shop/db")
-	f.refused("n1", command, "cluster", "doctor")
+	f.refused("n1", command, "doctor")
 	f.refused("n2", "orch node drain n2 --volumes", "cluster", "leave")
 
 	// The drain finishes a move that is in progress, and then does the others.

@@ -63,7 +63,7 @@ func (w *world) firewalled() {
 			"n1 n3 mesh ok", "n1 n2 overlay ok", "n1 n3 overlay WRONG on walled/default", "n2 dns ok", "n3 dns WRONG",
 			"n3 firewall WRONG chain input of the nftables table inet filter drops by default",
 		},
-		"cluster doctor": {"node n3: a network check failed (dns", "node n1: a network check failed (overlay to n3"},
+		"doctor": {"node n3: a network check failed (dns", "node n1: a network check failed (overlay to n3"},
 	} {
 		out, err := w.Command(n1, strings.Fields(command)...).Output()
 		for _, want := range wants {

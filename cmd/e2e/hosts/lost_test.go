@@ -130,7 +130,7 @@ func TestRestartsAreNotBlamedOnFirewalls(t *testing.T) {
 	// The doctor runs without a pause, as a recovery is soon over.
 	heals := func(after string) {
 		for end := time.Now().Add(e2e.Awaited); ; {
-			out, err := w.Command(w.Hosts[0], "cluster", "doctor").CombinedOutput()
+			out, err := w.Command(w.Hosts[0], "doctor").CombinedOutput()
 			if err == nil {
 				return
 			}

@@ -83,7 +83,7 @@ func TestRestoresOnOtherHosts(t *testing.T) {
 	o.run(0, "context", "use", "orch-2")
 	forked := save("10")
 	for _, context := range []string{"orch", "orch-2"} {
-		e2e.Says(t, o.run(1, "--context", context, "cluster", "doctor"), "another cluster writes to the same target")
+		e2e.Says(t, o.run(1, "--context", context, "doctor"), "another cluster writes to the same target")
 	}
 	destroy(t, set.Hosts...)
 
@@ -134,7 +134,7 @@ func TestRestoresOnOtherHosts(t *testing.T) {
 	has("2000")
 	require.NotRegexp(t, `(?m)^\S+-2 `, o.run(0, "--context", "orch", "operator", "ls"))
 	o.run(0, "backup", "run", "cluster")
-	o.run(0, "cluster", "doctor")
+	o.run(0, "doctor")
 
 	e2e.Says(t, o.run(1, "volume", "restore", "shop/files", "--backup", "none", "--yes"), forked[0])
 	for i, v := range volumes {

@@ -115,7 +115,7 @@ func TestEverythingComesBackFromNothing(t *testing.T) {
 	require.Equal(t, password, readPassword())
 	e2e.Says(t, o.run(0, "node", "inspect", "n2"), "disk", "ssd")
 	require.Equal(t, 2, strings.Count(o.run(0, "cluster", "info"), "voter"))
-	o.run(0, "--context", "colleague", "cluster", "doctor")
+	o.run(0, "--context", "colleague", "doctor")
 }
 
 const notesPlaybook = `

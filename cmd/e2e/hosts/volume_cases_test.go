@@ -108,7 +108,7 @@ func (w *world) refusal(h *testhosts.Host, args []string, words ...string) {
 // tells waits until ps, explain and the doctor all name a command, and checks that no database runs meanwhile.
 func (w *world) tells(h *testhosts.Host, command string) {
 	w.Helper()
-	for _, args := range [][]string{{"ps", "shop"}, {"explain", "shop/db"}, {"cluster", "doctor"}} {
+	for _, args := range [][]string{{"ps", "shop"}, {"explain", "shop/db"}, {"doctor"}} {
 		w.Eventually(fmt.Sprintf("orch %s names %s", args, command), func() bool {
 			out, _ := w.Command(h, args...).CombinedOutput() // the doctor fails
 			return strings.Contains(string(out), command)

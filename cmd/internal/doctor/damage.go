@@ -10,10 +10,10 @@ func (p *clusterStatus) damagedEngine(e *api.EngineStatus) Finding {
 		f.Advice = "it rejoins by itself once the other engines have a leader; if they are lost or damaged too, " +
 			"run `orch cluster recover` on an engine whose log is intact"
 	case e.State == api.EngineJoining:
-		f.Advice = "it is copying the log from the leader; if this lasts, run `orch cluster doctor` on its host"
+		f.Advice = "it is copying the log from the leader; if this lasts, run `orch doctor` on its host"
 	default:
 		f.Advice = "it rejoins by itself once the leader can remove it from the voters; " +
-			"`orch cluster doctor` on its host says what it waits for"
+			"`orch doctor` on its host says what it waits for"
 	}
 	return f
 }

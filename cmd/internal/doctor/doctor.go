@@ -1,4 +1,4 @@
-// Package doctor finds the problems of a cluster, each with the next step, for `orch cluster doctor` and the web UI.
+// Package doctor finds the problems of a cluster, each with the next step, for `orch doctor` and the web UI.
 // It only calls methods that viewers may call, and may be used from any goroutine.
 package doctor
 

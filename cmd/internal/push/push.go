@@ -85,7 +85,7 @@ func (p *pusher) run(ctx context.Context) (*api.Image, error) {
 		}
 		missing = last.Missing
 	}
-	return nil, fmt.Errorf("the engines lost layers of the image %d times in a row: run `orch cluster doctor`",
+	return nil, fmt.Errorf("the engines lost layers of the image %d times in a row: run `orch doctor`",
 		commitRounds)
 }
 

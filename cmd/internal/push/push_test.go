@@ -179,7 +179,7 @@ func TestLayersThatKeepDisappearing(t *testing.T) {
 		return nil
 	}
 	if _, err := c.push(t.Context(), imageOf(t, []byte("layer")), patient); err == nil ||
-		!strings.Contains(err.Error(), "orch cluster doctor") {
+		!strings.Contains(err.Error(), "orch doctor") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -62,7 +62,7 @@ is 1 unless all volumes and stacks are back. Run it again to continue.`,
 				return err
 			}
 			return cli.Report(cmd, nil, "The cluster of %s is restored, with node %q at %s as its engine.\nA backup "+
-				"doesn't contain volume data: `orch cluster doctor` lists the volumes that are missing.",
+				"doesn't contain volume data: `orch doctor` lists the volumes that are missing.",
 				args[0], o.name, o.advertise)
 		},
 	}

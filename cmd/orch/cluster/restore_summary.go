@@ -59,7 +59,7 @@ func (r *recovery) summary(cluster string) error {
 		r.print(s)
 	}
 	if missing > 0 {
-		return cli.Exit(1, "orch: not everything is back: `orch cluster doctor` has the next steps, and running this "+
+		return cli.Exit(1, "orch: not everything is back: `orch doctor` has the next steps, and running this "+
 			"command again continues the restore")
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"orch/engine/spec"
 )
 
-// Honest checks the rule for `orch cluster doctor` in a world at rest. It reports each declared service that has no
+// Honest checks the rule for `orch doctor` in a world at rest. It reports each declared service that has no
 // task to serve it, with a cause, and no service whose tasks all serve.
 func Honest(w *simulate.World) error {
 	if w.Followed != nil && len(w.Followed().Unreported) > 0 {
