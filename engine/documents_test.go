@@ -39,7 +39,7 @@ func documents(t *testing.T) map[string]string {
 	return all
 }
 
-// Each package is in a table of a DESIGN.md or of CONTRIBUTING.md.
+// Each package is in a table of a DESIGN.md, except in cmd and internal, where package comments are enough.
 func TestPackagesAreListed(t *testing.T) {
 	listed := map[string]bool{"engine": true, "agent": true} // their documents are about them
 	for name, text := range documents(t) {
@@ -48,8 +48,9 @@ func TestPackagesAreListed(t *testing.T) {
 		}
 	}
 	for _, f := range files(t) {
-		if !strings.Contains(f.pkg, "testdata") && !listed[f.pkg] {
-			t.Errorf("package %s is in no table: add it to the DESIGN.md of its floor, or to CONTRIBUTING.md", f.pkg)
+		top, _, _ := strings.Cut(f.pkg, "/")
+		if top != "cmd" && top != "internal" && !strings.Contains(f.pkg, "testdata") && !listed[f.pkg] {
+			t.Errorf("package %s is in no table: add it to the DESIGN.md of its group", f.pkg)
 			listed[f.pkg] = true
 		}
 	}
