@@ -44,9 +44,9 @@ func TestRollbackShowsItsPreview(t *testing.T) {
 		},
 	}}
 	var releases stackReleases
-	st := p.snap.stacks[0]
+	st := p.cs.stacks[0]
 	show := func() string {
-		releases.refresh(t.Context(), c, p.snap, st)
+		releases.refresh(t.Context(), c, p.cs, st)
 		return releases.list.Render()
 	}
 	p.has(show(), "removes service cache", "Changes service web: replicas from 5 to 2.", "Warning: port 80 is taken",

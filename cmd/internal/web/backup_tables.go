@@ -25,13 +25,13 @@ type backupRuns struct {
 
 // schedule returns the problems and the state of one subject.
 func (b *backupRuns) schedule(
-	ctx context.Context, snap *snapshot, all []*api.BackupStatus, q url.Values,
+	ctx context.Context, cs *clusterState, all []*api.BackupStatus, q url.Values,
 ) []*tree.Element {
-	return append(backupProblems(all), b.table(ctx, snap, all, q, "Backup schedule"))
+	return append(backupProblems(all), b.table(ctx, cs, all, q, "Backup schedule"))
 }
 
 // backupsTable returns the backups of one subject, or nil if it has none.
-func backupsTable(snap *snapshot, all []*api.Backup, q url.Values) *tree.Element {
+func backupsTable(cs *clusterState, all []*api.Backup, q url.Values) *tree.Element {
 	if len(all) == 0 {
 		return nil
 	}
@@ -39,13 +39,13 @@ func backupsTable(snap *snapshot, all []*api.Backup, q url.Values) *tree.Element
 	return pagedTable(t, "backups", all, q, func(b *api.Backup) row {
 		var buttons []offered
 		if b.Subject != api.ClusterSubject {
-			buttons = snap.offer(planButton("Restore…", "restore-volume", b.Subject, "restore", b.Id))
+			buttons = cs.offer(planButton("Restore…", "restore-volume", b.Subject, "restore", b.Id))
 		}
 		return row{b.Id, []cell{
 			{Text: dayAndSecond(b.TakenAt), Note: strings.TrimSuffix(ageOf(b.TakenAt)+" by "+b.By, " by ")},
 			{Text: b.ShortID(), IsCode: true, Note: "target " + b.Target},
 			{Text: sizeText(b.Size), Note: sizeText(b.Added) + " added"},
-			{Links: nodeLinks(snap, cmp.Or(b.NodeName, "the leader")), Note: b.Copy}, backupCheckCell(b.Check),
+			{Links: nodeLinks(cs, cmp.Or(b.NodeName, "the leader")), Note: b.Copy}, backupCheckCell(b.Check),
 			{Buttons: buttons},
 		}}
 	})
@@ -54,7 +54,7 @@ func backupsTable(snap *snapshot, all []*api.Backup, q url.Values) *tree.Element
 // table returns how well some subjects are protected: first those with a problem. The page of one subject gives it a
 // title.
 func (b *backupRuns) table(
-	ctx context.Context, snap *snapshot, all []*api.BackupStatus, q url.Values, title string,
+	ctx context.Context, cs *clusterState, all []*api.BackupStatus, q url.Values, title string,
 ) *tree.Element {
 	all = slices.SortedStableFunc(slices.Values(all), func(a, b *api.BackupStatus) int {
 		rank := map[bool]int{false: 1}
@@ -85,7 +85,7 @@ func (b *backupRuns) table(
 		if s.Verified != nil {
 			verified.Note = "a recovery takes about " + render.Elapsed(s.Verified.Check.GetTook())
 		}
-		buttons := snap.offer(backupButtons(s, all)...)
+		buttons := cs.offer(backupButtons(s, all)...)
 		return row{backupID(s), []cell{name, b.stateCell(ctx, s), last, verified, {Buttons: buttons}}}
 	})
 }

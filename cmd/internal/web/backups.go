@@ -30,7 +30,7 @@ func (s *session) backups(q url.Values) content {
 	if q.Has(api.ClusterSubject) {
 		subject = api.ClusterSubject
 	}
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		r, err := listed.get(ctx, backupsEvery, firstPatience, backupsOf(s.client, subject))
 		head := heading{Title: "Backups", Text: "A volume is only backed up if its playbook names a target."}
 		if subject != "" {
@@ -42,10 +42,10 @@ func (s *session) backups(q url.Values) content {
 		items := []*tree.Element{failedPart("backups", err)}
 		switch {
 		case r != nil && subject != "":
-			items = append(runs.schedule(ctx, snap, r.Statuses, q), backupsTable(snap, r.Backups, q))
+			items = append(runs.schedule(ctx, cs, r.Statuses, q), backupsTable(cs, r.Backups, q))
 		case r != nil:
 			head.Facts = backupFacts(r.Statuses)
-			items = append(backupProblems(r.Statuses), runs.table(ctx, snap, r.Statuses, q, ""))
+			items = append(backupProblems(r.Statuses), runs.table(ctx, cs, r.Statuses, q, ""))
 		}
 		if subject == "" {
 			t, err := targets.get(ctx, targetsEvery, firstPatience, backupTargetsOf(s.client))

@@ -1,7 +1,7 @@
 // Package web is a cluster's web page: what runs where, why something waits, rollouts as they happen, logs, and the
 // changes that its operator may make. It is a client of the cluster like any command, with the operator's rights.
 //
-// Views turn a snapshot of the cluster into a tree of HTML elements. A browser gets the page once, and then only what
+// Views turn the state of the cluster into a tree of HTML elements. A browser gets the page once, and then only what
 // changes in it (package tree), by server-sent events.
 //
 // The package has four layers:
@@ -9,7 +9,7 @@
 //   - Serving: server.go and login.go admit operators, each to a session. addresses.go maps URLs to views, page.go and
 //     live.go send those as frame.go renders them, and actions.go does what a form asks for. rights.go decides
 //     which buttons an operator sees, with the policy that the engine enforces.
-//   - Data: watch.go takes the snapshots that all pages of a session share, and examiner.go runs the doctor for them.
+//   - Data: watch.go fetches the state that all pages of a session share, and examiner.go runs the doctor for them.
 //     A view keeps what else it needs in the types of cache.go.
 //   - The design system: parts.go, button.go, tile.go and paging.go, with templates/parts.html and static/ui.css.
 //     tone.go and states.go decide the color of a state, words.go how texts, sizes and times read, and links.go what

@@ -28,11 +28,11 @@ func (s *session) events(q url.Values) content {
 	filter, from := eventFilterOf(q), q.Get("from")
 	var all []listedEvent
 	start := -1
-	return func(_ context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(_ context.Context, cs *clusterState) (*tree.Element, error) {
 		if from == "" {
-			all, start = filter.apply(snap.events), 0
+			all, start = filter.apply(cs.events), 0
 		} else if start < 0 { // once found, they stay, even when the watcher drops them
-			all = filter.apply(snap.events)
+			all = filter.apply(cs.events)
 			start = slices.IndexFunc(all, func(e listedEvent) bool { return e.id == from })
 		}
 		list := table{Columns: []string{"Event", "Time", "About", "Message"}, Empty: filter.empty()}
@@ -46,7 +46,7 @@ func (s *session) events(q url.Values) content {
 			list.Empty = empty{Title: "These events are no longer kept", Text: "Newer events have replaced them."}
 		} else {
 			end := min(start+eventsPerPage, len(all))
-			rows = snap.eventRows(all[start:end])
+			rows = cs.eventRows(all[start:end])
 			if start > eventsPerPage {
 				pages.Previous.Address = filter.address(all[start-eventsPerPage].id)
 			}
@@ -59,15 +59,15 @@ func (s *session) events(q url.Values) content {
 			head.Title += " in stack " + filter.Stack
 		}
 		return pageOf(
-			head.element(), eventTabs(snap, false), filter.form(snap), list.element("list", rows),
+			head.element(), eventTabs(cs, false), filter.form(cs), list.element("list", rows),
 			pages.element("pages"),
 		), nil
 	}
 }
 
 // eventTabs returns the choice between events and the audit log, which only admins have.
-func eventTabs(snap *snapshot, isAudit bool) *tree.Element {
-	if !snap.may("audit") {
+func eventTabs(cs *clusterState, isAudit bool) *tree.Element {
+	if !cs.may("audit") {
 		return nil
 	}
 	return element("tabs", "event-tabs", isAudit)
@@ -131,12 +131,12 @@ func (f eventFilter) empty() empty {
 	return empty{Title: "No events match", Text: fmt.Sprintf("The filter covers the last %d events.", maxEvents)}
 }
 
-func (f eventFilter) form(snap *snapshot) *tree.Element {
+func (f eventFilter) form(cs *clusterState) *tree.Element {
 	stacks, kinds := map[string]bool{f.Stack: true}, map[string]bool{f.Kind: true}
-	for _, st := range snap.stacks {
+	for _, st := range cs.stacks {
 		stacks[st.Stack] = true
 	}
-	for _, e := range snap.events {
+	for _, e := range cs.events {
 		stacks[e.Stack], kinds[eventKind(e)] = true, true
 	}
 	delete(stacks, "")
@@ -175,7 +175,7 @@ func eventTone(eventType string) tone {
 	return idle
 }
 
-func (s *snapshot) eventRows(events []listedEvent) (rows []row) {
+func (s *clusterState) eventRows(events []listedEvent) (rows []row) {
 	for _, e := range events {
 		rows = append(rows, row{e.id, []cell{
 			{State: badge{e.Type, eventTone(e.Type)}}, {Text: render.ClockTime(e.Time)}, s.eventSubject(e.Event),
@@ -186,7 +186,7 @@ func (s *snapshot) eventRows(events []listedEvent) (rows []row) {
 }
 
 // eventSubject returns what an event is about. It is a link only if that still exists.
-func (s *snapshot) eventSubject(e *api.Event) cell {
+func (s *clusterState) eventSubject(e *api.Event) cell {
 	linked := func(kind, id string, exists bool) cell {
 		if !exists {
 			return cell{Text: id}

@@ -24,8 +24,8 @@ func (s *session) audit(q url.Values) content {
 		request.From = max(before, eventsPerPage+2) - eventsPerPage - 1
 	}
 	var entries []*api.AuditEntry
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
-		if !snap.may("audit") {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
+		if !cs.may("audit") {
 			return nil, connect.NewError(connect.CodePermissionDenied, errors.New("only admins may read the audit log"))
 		}
 		if before == 0 || entries == nil {
@@ -56,7 +56,7 @@ func (s *session) audit(q url.Values) content {
 			Empty:   empty{Title: "No entries", Text: "The audit log records every change that an operator makes."},
 		}
 		return pageOf(
-			heading{Title: "Events"}.element(), eventTabs(snap, true), list.element("audit", rows),
+			heading{Title: "Events"}.element(), eventTabs(cs, true), list.element("audit", rows),
 			pages.element("pages"),
 		), nil
 	}

@@ -19,7 +19,7 @@ func olderPage(page string) string {
 
 func TestEventFilters(t *testing.T) {
 	p := newStackPage(t)
-	p.snap.events = []*api.Event{
+	p.cs.events = []*api.Event{
 		{Type: "task.failed", Stack: "shop", Service: "web", Task: "shop/web.1#1", Message: "Out of memory"},
 		{Type: "task.stopped", Stack: "shop", Service: "web", Task: "shop/web.9#1", Message: evil},
 		{Type: "stack.removed", Stack: "gone"},
@@ -42,8 +42,8 @@ func TestOlderEventsStay(t *testing.T) {
 	p := newStackPage(t)
 	add := func(n int) {
 		for range n {
-			message := fmt.Sprintf("(%d)", len(p.snap.events))
-			p.snap.events = append(p.snap.events, &api.Event{Type: "task.ready", Stack: "shop", Message: message})
+			message := fmt.Sprintf("(%d)", len(p.cs.events))
+			p.cs.events = append(p.cs.events, &api.Event{Type: "task.ready", Stack: "shop", Message: message})
 		}
 	}
 	add(70)
@@ -53,7 +53,7 @@ func TestOlderEventsStay(t *testing.T) {
 	show := p.open(address)
 	before := show()
 	p.has(before, "!(40)", "(39)", "(10)", "!(9)")
-	p.snap.events = p.snap.events[50:]
+	p.cs.events = p.cs.events[50:]
 	if after := show(); after != before {
 		t.Errorf("the page has changed to %s", after)
 	}
@@ -63,7 +63,7 @@ func TestOlderEventsStay(t *testing.T) {
 func TestAuditPages(t *testing.T) {
 	p := newStackPage(t)
 	p.has(p.open("/events?tab=audit")(), "only admins")
-	p.snap.info.Role, p.client.audited = api.RoleAdmin, 65
+	p.cs.info.Role, p.client.audited = api.RoleAdmin, 65
 	var lengths []int
 	for address := "/events?tab=audit"; address != ""; p.client.audited++ {
 		page := p.open(address)()

@@ -25,15 +25,15 @@ var (
 type pageContextKey struct{}
 
 // frame renders a view once, with a deadline. ctx ends when the page is closed.
-func (show content) frame(ctx context.Context, snap *snapshot) (main *tree.Element, err error) {
+func (show content) frame(ctx context.Context, cs *clusterState) (main *tree.Element, err error) {
 	timeout := frameTimeout
-	if snap.problem != "" {
+	if cs.problem != "" {
 		timeout = silentFrameTimeout
 	}
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, pageContextKey{}, ctx), timeout)
 	defer cancel()
 	err = guarded(func() (err error) {
-		main, err = show(ctx, snap)
+		main, err = show(ctx, cs)
 		return err
 	})
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {

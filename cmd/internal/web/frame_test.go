@@ -19,9 +19,9 @@ func BenchmarkFrame(b *testing.B) {
 	s := newSession(ctx, c)
 	show := s.overview(nil)
 	view := func() *tree.Element {
-		snap, err := s.watcher.take(ctx, nil)
+		cs, err := s.watcher.take(ctx, nil)
 		require.NoError(b, err)
-		e, err := show(ctx, snap)
+		e, err := show(ctx, cs)
 		require.NoError(b, err)
 		return e
 	}

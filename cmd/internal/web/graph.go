@@ -41,7 +41,7 @@ func (b box) Label() string {
 func (g graph) IsWide() bool { return g.Width > 3*(boxWidth+gapX) }
 
 // graphOf returns the graph of a stack's dependencies, or one without boxes if there are none.
-func graphOf(snap *snapshot, st *api.StackStatus, s *api.StackSpec) graph {
+func graphOf(cs *clusterState, st *api.StackStatus, s *api.StackSpec) graph {
 	needs := map[string][]string{}
 	isLinked := map[string]bool{}
 	for _, svc := range s.GetServices() {
@@ -71,7 +71,7 @@ func graphOf(snap *snapshot, st *api.StackStatus, s *api.StackSpec) graph {
 	slices.SortStableFunc(services, func(a, b *api.ServiceStatus) int { return depth(a.Name, 0) - depth(b.Name, 0) })
 	for _, svc := range services {
 		x, address := depth(svc.Name, 0), serviceAddress(st, svc)
-		state := snap.serviceBadge(st.Stack, svc)
+		state := cs.serviceBadge(st.Stack, svc)
 		b := box{x * (boxWidth + gapX), rows[x] * (boxHeight + gapY), svc.Name, address, state}
 		rows[x]++
 		at[svc.Name] = b

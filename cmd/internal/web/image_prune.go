@@ -22,7 +22,7 @@ var imageActions = map[string]action{"prune-images": pruneImages}
 // prunePlan returns the page with the images that a prune would remove.
 func (s *session) prunePlan(q url.Values) content {
 	var planned polled[api.ImagePrune]
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		head := planHeading("Prune images")
 		plan, err := planned.get(ctx, planEvery, firstPatience, func(ctx context.Context) (*api.ImagePrune, error) {
 			return planPrune(ctx, s.client)
@@ -35,7 +35,7 @@ func (s *session) prunePlan(q url.Values) content {
 			"Nodes keep the images of containers, and of each stack's current and previous release.",
 		}}
 		var list *tree.Element
-		if rows := pruneRows(snap, plan); len(rows) > 0 {
+		if rows := pruneRows(cs, plan); len(rows) > 0 {
 			p.Title = "Remove " + render.CountImages(plan)
 			p.Buttons = []button{{
 				Label: "Prune", Style: danger, Action: "prune-images",
@@ -47,7 +47,7 @@ func (s *session) prunePlan(q url.Values) content {
 			t := table{Columns: []string{"Image", "On", "Size", "Last used"}}
 			list = pagedTable(t, "unused", rows, q, func(r row) row { return r })
 		}
-		return pageOf(head, silentNodes(plan.Silent, imagesSilent), p.element(snap, "/images"), list), nil
+		return pageOf(head, silentNodes(plan.Silent, imagesSilent), p.element(cs, "/images"), list), nil
 	}
 }
 
@@ -59,7 +59,7 @@ func planPrune(ctx context.Context, c clients.Cluster) (*api.ImagePrune, error) 
 	return cmp.Or(r.Prune, &api.ImagePrune{}), nil
 }
 
-func pruneRows(snap *snapshot, plan *api.ImagePrune) (rows []row) {
+func pruneRows(cs *clusterState, plan *api.ImagePrune) (rows []row) {
 	for _, image := range plan.Stored {
 		rows = append(rows, row{image.Stack + ":" + image.Id, []cell{
 			{Text: "build of " + image.Stack, IsCode: true, Note: render.ShortImageID(image.Id)}, {Text: "the engines"},
@@ -68,7 +68,7 @@ func pruneRows(snap *snapshot, plan *api.ImagePrune) (rows []row) {
 	}
 	for _, image := range plan.OnNodes {
 		rows = append(rows, row{image.Node + "@" + image.Key, []cell{
-			nodeImageCell(image.Key), {Links: nodeLinks(snap, image.Node)}, {Text: sizeText(image.Size)},
+			nodeImageCell(image.Key), {Links: nodeLinks(cs, image.Node)}, {Text: sizeText(image.Size)},
 			{Text: ageOf(image.UsedAt)},
 		}})
 	}

@@ -34,7 +34,7 @@ func (s *session) images(q url.Values) content {
 	list := func(ctx context.Context) (*api.ListImagesResponse, error) {
 		return answer(s.client.ListImages(ctx, connect.NewRequest(&api.ListImagesRequest{})))
 	}
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		r, err := listed.get(ctx, imagesEvery, firstPatience, list)
 		head := heading{Title: "Images"}
 		if r == nil {
@@ -42,18 +42,18 @@ func (s *session) images(q url.Values) content {
 		}
 		head.Text = "Sizes are uncompressed, and include shared layers. Unused images are removed automatically."
 		if len(r.Images)+len(r.Pulled) > 0 {
-			head.Buttons = snap.offer(button{Label: "Prune…", Address: "/images?prune", Action: "prune-images"})
+			head.Buttons = cs.offer(button{Label: "Prune…", Address: "/images?prune", Action: "prune-images"})
 		}
-		users := imageUsers(snap)
-		return pageOf(head.element(), silentNodes(r.Silent, imagesSilent), builtImagesTable(snap, r, users, q),
-			pulledImagesTable(snap, r.Pulled, users, q)), nil
+		users := imageUsers(cs)
+		return pageOf(head.element(), silentNodes(r.Silent, imagesSilent), builtImagesTable(cs, r, users, q),
+			pulledImagesTable(cs, r.Pulled, users, q)), nil
 	}
 }
 
 // imageUsers returns links to services by the names of their images, as spec.ShortImage has them.
-func imageUsers(snap *snapshot) map[string][]link {
+func imageUsers(cs *clusterState) map[string][]link {
 	users := map[string][]link{}
-	for _, st := range snap.stacks {
+	for _, st := range cs.stacks {
 		for _, svc := range st.Services {
 			id, image := st.Stack+"/"+svc.Name, spec.ShortImage(svc.Image)
 			users[image] = append(users[image], link{id, pathOf("service", id)})
@@ -62,7 +62,9 @@ func imageUsers(snap *snapshot) map[string][]link {
 	return users
 }
 
-func builtImagesTable(snap *snapshot, r *api.ListImagesResponse, users map[string][]link, q url.Values) *tree.Element {
+func builtImagesTable(
+	cs *clusterState, r *api.ListImagesResponse, users map[string][]link, q url.Values,
+) *tree.Element {
 	t := table{
 		card:    card{Title: "Built and stored in the cluster"},
 		Columns: []string{"Image", "Engines", "Used by", "Size", "Nodes", "Pushed"},
@@ -98,13 +100,13 @@ func builtImagesTable(snap *snapshot, r *api.ListImagesResponse, users map[strin
 		name := cmp.Or(strings.Join(l.Names, ", "), "build of "+image.Stack)
 		return row{image.Stack + ":" + image.Id, []cell{
 			{Text: name, IsCode: true, Note: id + ", " + image.Platform}, copies, use,
-			{Text: sizeText(render.ImageSize(image))}, {Links: nodeLinks(snap, l.Nodes...)},
+			{Text: sizeText(render.ImageSize(image))}, {Links: nodeLinks(cs, l.Nodes...)},
 			{Text: ageOf(image.PushedAt)},
 		}}
 	})
 }
 
-func pulledImagesTable(snap *snapshot, all []*api.NodeImage, users map[string][]link, q url.Values) *tree.Element {
+func pulledImagesTable(cs *clusterState, all []*api.NodeImage, users map[string][]link, q url.Values) *tree.Element {
 	byKey := map[string][]*api.NodeImage{}
 	for _, image := range all {
 		byKey[image.Key] = append(byKey[image.Key], image)
@@ -127,7 +129,7 @@ func pulledImagesTable(snap *snapshot, all []*api.NodeImage, users map[string][]
 		}
 		return row{key, []cell{
 			nodeImageCell(key), use, {Text: sizeText(size)},
-			{Links: nodeLinks(snap, slices.Compact(nodes)...)},
+			{Links: nodeLinks(cs, slices.Compact(nodes)...)},
 		}}
 	})
 }

@@ -20,7 +20,7 @@ import (
 // job is the view of a job: its runs, and the log of the newest or of a chosen one.
 func (s *session) job(id string, q url.Values) content {
 	path := pathOf("job", id)
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		r, err := answer(s.client.ListJobs(ctx, connect.NewRequest(&api.ListJobsRequest{Job: id})))
 		if err != nil {
 			return nil, err
@@ -30,23 +30,23 @@ func (s *session) job(id string, q url.Values) content {
 		}
 		j := r.Jobs[0]
 		var tasks *tree.Element
-		if live := snap.tasksOf(func(t *api.Task) bool { return t.ServiceId == id }); len(live) > 0 {
-			tasks = taskList(snap, live, nil, path, q)
+		if live := cs.tasksOf(func(t *api.Task) bool { return t.ServiceId == id }); len(live) > 0 {
+			tasks = taskList(cs, live, nil, path, q)
 		}
 		return pageOf(
-			jobHeading(snap, j).element(), jobProblem(j),
+			jobHeading(cs, j).element(), jobProblem(j),
 			group("lists", "column span-4", jobRunList(j, logRun(q)), tasks), logCard(path, q, "span-8"),
 		), nil
 	}
 }
 
-func jobHeading(snap *snapshot, j *api.JobStatus) heading {
+func jobHeading(cs *clusterState, j *api.JobStatus) heading {
 	stack, name := spec.SplitServiceID(j.Id)
-	return heading{Title: name, State: jobBadge(j), Buttons: jobButtons(snap, j, primary), Facts: []fact{
+	return heading{Title: name, State: jobBadge(j), Buttons: jobButtons(cs, j, primary), Facts: []fact{
 		{"Stack", cell{Text: stack, Address: pathOf("stack", stack)}},
 		{"Schedule", jobSchedule(j.Policy)},
 		{"Next run", cell{Text: render.ClockTime(j.NextAt)}},
-		{"Image", cell{Text: spec.ShortImage(snap.service(j.Id).GetImage()), IsCode: true}},
+		{"Image", cell{Text: spec.ShortImage(cs.service(j.Id).GetImage()), IsCode: true}},
 	}}
 }
 

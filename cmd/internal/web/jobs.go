@@ -19,7 +19,7 @@ const listedJobs = 100
 
 // jobs is the view of all jobs.
 func (s *session) jobs(q url.Values) content {
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		r, err := answer(s.client.ListJobs(ctx, connect.NewRequest(&api.ListJobsRequest{})))
 		if err != nil {
 			return nil, err
@@ -45,7 +45,7 @@ func (s *session) jobs(q url.Values) content {
 			}
 			rows[i] = row{j.Id, []cell{
 				{Text: j.Id, Address: pathOf("job", j.Id)}, jobSchedule(j.Policy), {Text: render.ClockTime(j.NextAt)},
-				last, {Buttons: jobButtons(snap, j, "")},
+				last, {Buttons: jobButtons(cs, j, "")},
 			}}
 		}
 		return pageOf(heading{Title: "Jobs"}.element(), t.element("jobs", rows)), nil
@@ -78,21 +78,21 @@ func jobRunBadge(run *api.JobRun) badge {
 }
 
 // jobButtons returns the button that cancels the run in progress, or else the one that starts a run, in a style.
-func jobButtons(snap *snapshot, j *api.JobStatus, start style) []offered {
+func jobButtons(cs *clusterState, j *api.JobStatus, start style) []offered {
 	stack, _ := spec.SplitServiceID(j.Id)
 	fields := map[string]string{"job": j.Id}
 	switch {
-	case snap.stack(stack).GetStopped():
+	case cs.stack(stack).GetStopped():
 		return nil
 	case j.Active == nil:
-		return snap.offer(button{Label: "Run now", Style: start, Action: "run-job", Fields: fields, Ask: &question{
+		return cs.offer(button{Label: "Run now", Style: start, Action: "run-job", Fields: fields, Ask: &question{
 			Title:   "Run " + j.Id + " now?",
 			Text:    []string{"The job runs once, as its playbook declares it. Its schedule doesn't change."},
 			Confirm: "Run now",
 		}})
 	}
 	fields["run"] = fmt.Sprint(j.Active.Number)
-	return snap.offer(button{Label: "Cancel run", Style: danger, Action: "cancel-job", Fields: fields, Ask: &question{
+	return cs.offer(button{Label: "Cancel run", Style: danger, Action: "cancel-job", Fields: fields, Ask: &question{
 		Title:   fmt.Sprintf("Cancel run %d of %s?", j.Active.Number, j.Id),
 		Text:    []string{"Its tasks will be stopped. What they have done so far is not undone."},
 		Confirm: "Stop the run",

@@ -26,7 +26,7 @@ func serviceAddress(st *api.StackStatus, svc *api.ServiceStatus) string {
 }
 
 // linkToService returns the id of a service, as a link if the service exists.
-func (s *snapshot) linkToService(id string) link {
+func (s *clusterState) linkToService(id string) link {
 	if s.service(id) == nil {
 		return link{Text: id}
 	}
@@ -34,10 +34,10 @@ func (s *snapshot) linkToService(id string) link {
 }
 
 // slotServiceLinks returns a link to the service of each slot, once.
-func slotServiceLinks(snap *snapshot, slots []string) (links []link) {
+func slotServiceLinks(cs *clusterState, slots []string) (links []link) {
 	for _, slot := range slots {
 		id, _, _ := strings.Cut(slot, ".")
-		if l := snap.linkToService(id); !slices.Contains(links, l) {
+		if l := cs.linkToService(id); !slices.Contains(links, l) {
 			links = append(links, l)
 		}
 	}
@@ -45,11 +45,11 @@ func slotServiceLinks(snap *snapshot, slots []string) (links []link) {
 }
 
 // nodeLinks returns links to the first few of some nodes. One that was removed is only named.
-func nodeLinks(snap *snapshot, names ...string) (links []link) {
+func nodeLinks(cs *clusterState, names ...string) (links []link) {
 	const few = 6
 	for _, name := range names[:min(len(names), few)] {
 		l := link{Text: name}
-		if slices.ContainsFunc(snap.nodes.GetNodes(), func(n *api.Node) bool { return n.Name == name }) {
+		if slices.ContainsFunc(cs.nodes.GetNodes(), func(n *api.Node) bool { return n.Name == name }) {
 			l.Address = pathOf("node", name)
 		}
 		links = append(links, l)

@@ -111,20 +111,20 @@ func (s *session) follow(
 	defer work.Wait()
 	defer cancel()
 	work.Go(func() { // a view may hang for as long as the cluster does
-		for snap := s.watcher.next(ctx, nil); snap != nil; snap = s.watcher.next(ctx, snap) {
+		for cs := s.watcher.next(ctx, nil); cs != nil; cs = s.watcher.next(ctx, cs) {
 			banner.update()
 		}
 	})
-	var snap *snapshot
+	var cs *clusterState
 	var last *tree.Element
 	for {
-		if snap = s.watcher.next(ctx, snap); snap == nil {
+		if cs = s.watcher.next(ctx, cs); cs == nil {
 			return
 		}
-		if snap.info == nil { // it has never answered
+		if cs.info == nil { // it has never answered
 			continue
 		}
-		now, err := show.frame(ctx, snap)
+		now, err := show.frame(ctx, cs)
 		if ctx.Err() != nil {
 			return
 		}

@@ -44,7 +44,7 @@ func TestLiveWaitsForTheFirstAnswer(t *testing.T) {
 func TestAPanicBecomesAProblem(t *testing.T) {
 	s := newSession(t.Context(), newFake(1))
 	s.watcher.refresh(t.Context())
-	problems := problemsOf(t, s, func(context.Context, *snapshot) (*tree.Element, error) { panic("oops") })
+	problems := problemsOf(t, s, func(context.Context, *clusterState) (*tree.Element, error) { panic("oops") })
 	require.Contains(t, <-problems, "bug in orch")
 
 	var p polled[int]
@@ -57,7 +57,7 @@ func TestTheWarningDoesNotWaitForTheView(t *testing.T) {
 	s := newSession(t.Context(), c)
 	s.watcher.refresh(t.Context())
 	hasDeadline := make(chan bool, 1)
-	problems := problemsOf(t, s, func(ctx context.Context, _ *snapshot) (*tree.Element, error) {
+	problems := problemsOf(t, s, func(ctx context.Context, _ *clusterState) (*tree.Element, error) {
 		_, ok := ctx.Deadline()
 		hasDeadline <- ok
 		<-t.Context().Done()
@@ -72,7 +72,7 @@ func TestTheWarningDoesNotWaitForTheView(t *testing.T) {
 func TestBackgroundRequestsOutliveTheirFrame(t *testing.T) {
 	var p polled[int]
 	ended, result := make(chan struct{}), make(chan error)
-	show := content(func(ctx context.Context, _ *snapshot) (*tree.Element, error) {
+	show := content(func(ctx context.Context, _ *clusterState) (*tree.Element, error) {
 		_, err := p.get(ctx, time.Hour, 0, func(ctx context.Context) (*int, error) {
 			<-ended
 			result <- ctx.Err()
@@ -80,7 +80,7 @@ func TestBackgroundRequestsOutliveTheirFrame(t *testing.T) {
 		})
 		return nil, err
 	})
-	_, err := show.frame(t.Context(), &snapshot{})
+	_, err := show.frame(t.Context(), &clusterState{})
 	require.NoError(t, err)
 	close(ended)
 	require.NoError(t, <-result)

@@ -40,33 +40,33 @@ func (s *session) loadVolumes(ctx context.Context, volumes *listedVolumes, reque
 func (s *session) node(name string, q url.Values) content {
 	volumes := &listedVolumes{}
 	var history recent[api.GetUsageResponse]
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
-		n := snap.nodeNamed(name)
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
+		n := cs.nodeNamed(name)
 		if n == nil {
 			return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no node %q", name))
 		}
 		s.loadVolumes(ctx, volumes, &api.ListVolumesRequest{Node: name})
 		if n.Status == api.NodeUp {
 			call := func(ctx context.Context) (*connect.Response[api.GetUsageResponse], error) {
-				return s.client.GetUsage(ctx, snap.nodeHistoryRequest())
+				return s.client.GetUsage(ctx, cs.nodeHistoryRequest())
 			}
 			history.refresh(ctx, "", historyEvery, call)
 		}
-		tasks := snap.tasksOf(func(t *api.Task) bool { return t.NodeId == n.Id })
-		h := heading{Title: n.Name, State: snap.nodeState(n), Facts: snap.nodeFacts(n)}
+		tasks := cs.tasksOf(func(t *api.Task) bool { return t.NodeId == n.Id })
+		h := heading{Title: n.Name, State: cs.nodeState(n), Facts: cs.nodeFacts(n)}
 		if n.Status == api.NodeUp {
 			h.Buttons = linkButton("What if it is lost?", "/what-if?node="+url.QueryEscape(n.Name))
 		}
-		h.Buttons = append(h.Buttons, snap.nodeButtons(n, tasks, volumes)...)
+		h.Buttons = append(h.Buttons, cs.nodeButtons(n, tasks, volumes)...)
 		all := pathOf("node", name) + "?all"
 		return pageOf(
-			h.element(), snap.nodeProblem(n), snap.nodeCharts(n, history),
-			snap.nodeTasks(tasks, q.Has("all"), all), nodeVolumeTable(volumes, q.Has("all"), all),
+			h.element(), cs.nodeProblem(n), cs.nodeCharts(n, history),
+			cs.nodeTasks(tasks, q.Has("all"), all), nodeVolumeTable(volumes, q.Has("all"), all),
 		), nil
 	}
 }
 
-func (s *snapshot) nodeFacts(n *api.Node) []fact {
+func (s *clusterState) nodeFacts(n *api.Node) []fact {
 	f := n.Facts
 	var runtimes, labels []link
 	for _, r := range f.GetRuntimes() {
@@ -96,7 +96,7 @@ func (s *snapshot) nodeFacts(n *api.Node) []fact {
 }
 
 // nodeProblem says why a node is down or unfit. It returns nil if it is neither.
-func (s *snapshot) nodeProblem(n *api.Node) *tree.Element {
+func (s *clusterState) nodeProblem(n *api.Node) *tree.Element {
 	if n.Status == api.NodeDown {
 		return nodeDownNotice(n).element("problem")
 	}
@@ -108,7 +108,7 @@ func (s *snapshot) nodeProblem(n *api.Node) *tree.Element {
 }
 
 // nodeCharts returns what a node uses now and has used in the last hour, or nil if it isn't up.
-func (s *snapshot) nodeCharts(n *api.Node, history recent[api.GetUsageResponse]) *tree.Element {
+func (s *clusterState) nodeCharts(n *api.Node, history recent[api.GetUsageResponse]) *tree.Element {
 	if n.Status != api.NodeUp {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (s *snapshot) nodeCharts(n *api.Node, history recent[api.GetUsageResponse])
 		draw("memory", "Memory, last hour", chart.Bytes, memory), now)
 }
 
-func (s *snapshot) nodeTasks(tasks []*api.Task, isFull bool, address string) *tree.Element {
+func (s *clusterState) nodeTasks(tasks []*api.Task, isFull bool, address string) *tree.Element {
 	tasks = urgentFirst(tasks, shownOnNode, func(t *api.Task) tone { return taskBadge(t).Tone })
 	shown, more := firstOf(tasks, shownOnNode, isFull, address)
 	used := map[string]*load.Task{}

@@ -30,7 +30,7 @@ func setAvailability(availability, done string) action {
 }
 
 // nodeButtons returns the changes of availability that the operator can make to a node with these tasks.
-func (s *snapshot) nodeButtons(n *api.Node, tasks []*api.Task, volumes *listedVolumes) []offered {
+func (s *clusterState) nodeButtons(n *api.Node, tasks []*api.Task, volumes *listedVolumes) []offered {
 	fields := map[string]string{"node": n.Name}
 	activate := button{Label: "Activate", Title: "Accept new tasks again", Action: "activate-node", Fields: fields}
 	if n.Availability == api.NodeDrain {
@@ -47,7 +47,7 @@ func (s *snapshot) nodeButtons(n *api.Node, tasks []*api.Task, volumes *listedVo
 }
 
 // drainEffects says what a drain would do to the tasks of a node.
-func (s *snapshot) drainEffects(n *api.Node, tasks []*api.Task, volumes *listedVolumes) (text []string) {
+func (s *clusterState) drainEffects(n *api.Node, tasks []*api.Task, volumes *listedVolumes) (text []string) {
 	var tied, tiedSlots []string
 	for _, v := range volumes.response.GetVolumes() {
 		if drain.IsTiedTo(v.Row, n) && drain.IsHeldUpBy(v, tasks) {

@@ -15,7 +15,7 @@ const usageLife = 30 * time.Second
 type nodeLoads map[string]*load.Node
 
 // used returns what the nodes use. Until they have answered twice, the CPU is that of the last quarter minute.
-func (s *snapshot) used() nodeLoads {
+func (s *clusterState) used() nodeLoads {
 	all := nodeLoads{}
 	if s.at.Sub(s.usageAt) > usageLife {
 		return all

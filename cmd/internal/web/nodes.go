@@ -17,37 +17,37 @@ const shownNodeRows = 100
 // nodes is the view of all nodes.
 func (s *session) nodes(q url.Values) content {
 	volumes := &listedVolumes{}
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		columns := []string{"Node", "State", "CPU now", "Memory", "Disk", "Tasks", "Version"}
-		if snap.may("drain-node") {
+		if cs.may("drain-node") {
 			columns = append(columns, "")
 			s.loadVolumes(ctx, volumes, &api.ListVolumesRequest{})
 		}
-		used, tasks := snap.used(), snap.tasksByNode()
-		all := urgentFirst(snap.sortedNodes(), shownNodeRows, func(n *api.Node) tone { return snap.nodeState(n).Tone })
+		used, tasks := cs.used(), cs.tasksByNode()
+		all := urgentFirst(cs.sortedNodes(), shownNodeRows, func(n *api.Node) tone { return cs.nodeState(n).Tone })
 		shown, more := firstOf(all, shownNodeRows, q.Has("all"), "/nodes?all")
 		var rows []row
 		for _, n := range shown {
-			why := snap.nodes.Unfit[n.Id]
+			why := cs.nodes.Unfit[n.Id]
 			if n.Status != api.NodeUp {
 				why = n.StatusReason
 			}
 			cells := []cell{
-				{Text: n.Name, Address: pathOf("node", n.Name), Note: snap.nodeRole(n)},
-				{State: snap.nodeState(n), Note: why},
+				{Text: n.Name, Address: pathOf("node", n.Name), Note: cs.nodeRole(n)},
+				{State: cs.nodeState(n), Note: why},
 			}
 			for _, f := range loadFacts(used[n.Name]) {
 				cells = append(cells, f.Value)
 			}
 			cells = append(cells, cell{Text: fmt.Sprint(len(tasks[n.Id]))}, cell{Text: n.Facts.GetVersion()})
-			if snap.may("drain-node") {
-				cells = append(cells, cell{Buttons: snap.nodeButtons(n, tasks[n.Id], volumes)})
+			if cs.may("drain-node") {
+				cells = append(cells, cell{Buttons: cs.nodeButtons(n, tasks[n.Id], volumes)})
 			}
 			rows = append(rows, row{n.Name, cells})
 		}
 		h := heading{Title: "Nodes", Facts: loadFacts(used.total())}
-		if len(snap.info.Engines) > 0 {
-			h.Text = render.Quorum(snap.info.Engines)
+		if len(cs.info.Engines) > 0 {
+			h.Text = render.Quorum(cs.info.Engines)
 		}
 		if more.Address != "" {
 			h.Buttons = linkButton(more.Text, more.Address)
@@ -58,7 +58,7 @@ func (s *session) nodes(q url.Values) content {
 }
 
 // nodeState returns the most important thing about the state of a node.
-func (s *snapshot) nodeState(n *api.Node) badge {
+func (s *clusterState) nodeState(n *api.Node) badge {
 	switch {
 	case n.Status != api.NodeUp:
 		return badgeOf(n.Status)
@@ -77,7 +77,7 @@ func (s *snapshot) nodeState(n *api.Node) badge {
 	return badge{"drained", idle}
 }
 
-func (s *snapshot) nodeRole(n *api.Node) string {
+func (s *clusterState) nodeRole(n *api.Node) string {
 	if n.Id == s.nodes.Leader {
 		return cmp.Or(api.RoleName(n.Role), "engine") + ", leader"
 	}

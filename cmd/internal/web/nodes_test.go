@@ -86,13 +86,13 @@ func TestNodeActions(t *testing.T) {
 }
 
 func TestDrainSaysWhatCannotMove(t *testing.T) {
-	_, snap := overviewSnapshot(t, newAdminCluster())
+	_, cs := overviewState(t, newAdminCluster())
 	effects := func(volumes *listedVolumes) string {
-		return strings.Join(snap.drainEffects(snap.nodeNamed("n1"), snap.tasks.Tasks, volumes), "\n")
+		return strings.Join(cs.drainEffects(cs.nodeNamed("n1"), cs.tasks.Tasks, volumes), "\n")
 	}
 	require.Contains(t, effects(&listedVolumes{err: errors.New("timed out")}), "the volumes can't be listed")
-	snap.nodeNamed("n2").Availability = api.NodePause
+	cs.nodeNamed("n2").Availability = api.NodePause
 	require.Contains(t, effects(&listedVolumes{}), "2 tasks can't move, because no other node is active")
-	snap.service("shop/web").Mode = api.ModeGlobal
+	cs.service("shop/web").Mode = api.ModeGlobal
 	require.Contains(t, effects(&listedVolumes{}), "2 tasks will stop")
 }

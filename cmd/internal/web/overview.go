@@ -27,27 +27,27 @@ func (s *session) overview(q url.Values) content {
 	examiner.request(examineOnLoad)
 	examined := "" // the states when the last examination was requested
 	canaries := canaryTraffic{}
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
-		states, pause := snap.states(), examineEvery
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
+		states, pause := cs.states(), examineEvery
 		if examined = cmp.Or(examined, states); examined != states {
 			pause = examineOnChange
 		}
-		if snap.problem == "" && examiner.request(pause) {
+		if cs.problem == "" && examiner.request(pause) {
 			examined = states
 		}
-		used := snap.used()
+		used := cs.used()
 		return pageOf(
-			element("summary", "heading", snap.summary(used)),
-			s.attention(ctx, snap, examiner.latest(), canaries, q.Get("all") == "attention"),
-			snap.stackCards(q.Get("all") == "stacks"),
-			snap.nodeCards(used),
-			snap.networkTable(q.Get("all") == "networks"),
+			element("summary", "heading", cs.summary(used)),
+			s.attention(ctx, cs, examiner.latest(), canaries, q.Get("all") == "attention"),
+			cs.stackCards(q.Get("all") == "stacks"),
+			cs.nodeCards(used),
+			cs.networkTable(q.Get("all") == "networks"),
 		), nil
 	}
 }
 
 // states returns a text that changes with the state of the leader, a node, a stack or a service.
-func (s *snapshot) states() string {
+func (s *clusterState) states() string {
 	var out strings.Builder
 	fmt.Fprintln(&out, s.info.Leader)
 	for _, n := range s.nodes.Nodes {
@@ -63,7 +63,7 @@ func (s *snapshot) states() string {
 }
 
 // summary returns the heading of the overview.
-func (s *snapshot) summary(used nodeLoads) heading {
+func (s *clusterState) summary(used nodeLoads) heading {
 	h := heading{Title: cmp.Or(s.info.Cluster.GetName(), "Cluster")}
 	if len(s.info.Engines) > 0 {
 		h.Text = render.Quorum(s.info.Engines)
@@ -89,7 +89,7 @@ func (s *snapshot) summary(used nodeLoads) heading {
 // shownNetworks is how many networks the overview lists at first.
 const shownNetworks = 5
 
-func (s *snapshot) networkTable(isFull bool) *tree.Element {
+func (s *clusterState) networkTable(isFull bool) *tree.Element {
 	if len(s.networks) == 0 {
 		return nil
 	}

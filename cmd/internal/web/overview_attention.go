@@ -22,9 +22,9 @@ const (
 
 // attention returns what needs a person: the rollouts that wait, then the problems. Other rollouts come last.
 func (s *session) attention(
-	ctx context.Context, snap *snapshot, d diagnosis, canaries canaryTraffic, isFull bool,
+	ctx context.Context, cs *clusterState, d diagnosis, canaries canaryTraffic, isFull bool,
 ) *tree.Element {
-	open := snap.openRollouts()
+	open := cs.openRollouts()
 	if len(open) == 0 {
 		clear(canaries)
 	}
@@ -36,19 +36,19 @@ func (s *session) attention(
 	var rollouts []rollout
 	hasNotice := map[string]bool{} // by the id of a service or the name of its stack
 	for _, r := range asked {
-		if n := s.rolloutNotice(ctx, snap, r.ServiceId); n.Tone != "" {
+		if n := s.rolloutNotice(ctx, cs, r.ServiceId); n.Tone != "" {
 			stack, _ := spec.SplitServiceID(r.ServiceId)
 			rollouts = append(rollouts, rollout{n, r.ServiceId})
 			hasNotice[r.ServiceId], hasNotice[stack] = true, true
 		}
 	}
-	isCalm := !slices.ContainsFunc(snap.stacks, func(st *api.StackStatus) bool {
+	isCalm := !slices.ContainsFunc(cs.stacks, func(st *api.StackStatus) bool {
 		return slices.ContainsFunc(st.Services, func(svc *api.ServiceStatus) bool {
-			return snap.serviceBadge(st.Stack, svc).Tone == bad
+			return cs.serviceBadge(st.Stack, svc).Tone == bad
 		})
 	})
-	problems := snap.problems(slices.DeleteFunc(slices.Clone(d.findings), func(f doctor.Finding) bool {
-		return hasNotice[f.Subject.ID] && snap.repeatsRollout(f) || snap.isOnlyStarting(f)
+	problems := cs.problems(slices.DeleteFunc(slices.Clone(d.findings), func(f doctor.Finding) bool {
+		return hasNotice[f.Subject.ID] && cs.repeatsRollout(f) || cs.isOnlyStarting(f)
 	}))
 	if d.err != nil {
 		problems = append(problems, notice{
@@ -59,7 +59,7 @@ func (s *session) attention(
 	var items, calm []*tree.Element
 	first, _ := firstOf(urgentFirst(rollouts, 0, func(r rollout) tone { return r.Tone }), shownNotices, isFull, "")
 	for _, r := range first {
-		r.Comparison = canaries.compare(ctx, s.client, snap.service(r.service).GetRollout())
+		r.Comparison = canaries.compare(ctx, s.client, cs.service(r.service).GetRollout())
 		if r.Tone == busy {
 			calm = append(calm, r.element("rollout:"+r.service))
 		} else {
@@ -76,14 +76,14 @@ func (s *session) attention(
 		items = append(items, element("attention:more", "overview-more", hidden))
 	case d.at.IsZero():
 		items = append(items, element("attention:state", "overview-quiet", badge{"Checking for problems…", idle}))
-	case len(items) == 0 && isCalm && snap.problem == "":
+	case len(items) == 0 && isCalm && cs.problem == "":
 		items = append(items, element("attention:state", "overview-quiet", badge{"Nothing needs you.", good}))
 	}
 	return element("attention", "overview-attention", nil, items...)
 }
 
 // openRollouts returns the rollouts that are in progress or halted. The oldest come first, as they most likely wait.
-func (s *snapshot) openRollouts() (all []*api.Rollout) {
+func (s *clusterState) openRollouts() (all []*api.Rollout) {
 	for _, st := range s.stacks {
 		for _, svc := range st.Services {
 			if rolloutIsOpen(svc.Rollout) {
@@ -98,7 +98,7 @@ func (s *snapshot) openRollouts() (all []*api.Rollout) {
 }
 
 // repeatsRollout reports whether a finding only says what the notice of a rollout says.
-func (s *snapshot) repeatsRollout(f doctor.Finding) bool {
+func (s *clusterState) repeatsRollout(f doctor.Finding) bool {
 	switch f.Subject.Kind {
 	case doctor.KindStack:
 		outcome := s.stack(f.Subject.ID).GetOutcome()
@@ -112,7 +112,7 @@ func (s *snapshot) repeatsRollout(f doctor.Finding) bool {
 
 // isOnlyStarting reports whether a finding is about a service that lacks ready tasks only because a release is starting
 // them.
-func (s *snapshot) isOnlyStarting(f doctor.Finding) bool {
+func (s *clusterState) isOnlyStarting(f doctor.Finding) bool {
 	svc := s.service(f.Subject.ID)
 	if f.Subject.Kind != doctor.KindService || svc == nil || f.Problem == svc.Warning || svc.Ready > 0 {
 		return false
@@ -124,8 +124,8 @@ func (s *snapshot) isOnlyStarting(f doctor.Finding) bool {
 }
 
 // problems returns a notice for each thing that has findings, the worst first. Nodes that are down and a lost leader
-// come from the snapshot, because these are the cases in which the doctor is slow.
-func (s *snapshot) problems(findings []doctor.Finding) (all []notice) {
+// come from the cluster state, because these are the cases in which the doctor is slow.
+func (s *clusterState) problems(findings []doctor.Finding) (all []notice) {
 	isOfCluster := func(f doctor.Finding) bool { return f.About == "cluster" }
 	if s.info.Leader == "" && !slices.ContainsFunc(findings, isOfCluster) {
 		all = append(all, notice{Tone: bad, Title: link{"Cluster", "/nodes"}, Text: []string{
@@ -180,7 +180,7 @@ func withReleasesAtServices(findings []doctor.Finding) []doctor.Finding {
 }
 
 // addFinding adds a problem to a notice, with a button or else with advice.
-func (s *snapshot) addFinding(n *notice, f doctor.Finding) {
+func (s *clusterState) addFinding(n *notice, f doctor.Finding) {
 	n.Text = append(n.Text, capitalized(f.Problem))
 	if s.isOutage(f) {
 		n.Tone = bad
@@ -205,7 +205,7 @@ func (s *snapshot) addFinding(n *notice, f doctor.Finding) {
 }
 
 // isOutage reports whether a finding is about something that doesn't work, as opposed to a risk.
-func (s *snapshot) isOutage(f doctor.Finding) bool {
+func (s *clusterState) isOutage(f doctor.Finding) bool {
 	switch f.Subject.Kind {
 	case doctor.KindCluster:
 		return f.About == "cluster"
@@ -220,7 +220,7 @@ func (s *snapshot) isOutage(f doctor.Finding) bool {
 }
 
 // isGone reports whether a node, a stack or a service was removed after the examination.
-func (s *snapshot) isGone(subject doctor.Subject) bool {
+func (s *clusterState) isGone(subject doctor.Subject) bool {
 	switch subject.Kind {
 	case doctor.KindNode:
 		return s.nodeNamed(subject.ID) == nil

@@ -28,7 +28,7 @@ type nodeCard struct {
 }
 
 // nodeCards returns the nodes with their load and their tasks, after the tasks that have no node.
-func (s *snapshot) nodeCards(used nodeLoads) *tree.Element {
+func (s *clusterState) nodeCards(used nodeLoads) *tree.Element {
 	byNode := s.tasksByNode()
 	var items []*tree.Element
 	add := func(id, name string, c nodeCard) {
@@ -68,7 +68,7 @@ func (s *snapshot) nodeCards(used nodeLoads) *tree.Element {
 
 // tileGroups returns a tile for the tasks that have the same service, state and version. If there are too many, the
 // last one leads to address.
-func (s *snapshot) tileGroups(node, address string, tasks []*api.Task) (items []*tree.Element) {
+func (s *clusterState) tileGroups(node, address string, tasks []*api.Task) (items []*tree.Element) {
 	type kind struct {
 		service string
 		state   badge

@@ -36,7 +36,7 @@ type stackCardService struct {
 	Image, Count string // Count is its ready tasks, or its state if that says more
 }
 
-func (s *snapshot) stackCards(isFull bool) *tree.Element {
+func (s *clusterState) stackCards(isFull bool) *tree.Element {
 	if len(s.stacks) == 0 {
 		return card{}.element("no-stacks", noStacks.element("welcome"))
 	}
@@ -49,7 +49,7 @@ func (s *snapshot) stackCards(isFull bool) *tree.Element {
 	return element("stacks", "overview-section", card{Title: "Stacks", More: more}, items...)
 }
 
-func (s *snapshot) stackCard(st *api.StackStatus) stackCard {
+func (s *clusterState) stackCard(st *api.StackStatus) stackCard {
 	c := stackCard{Name: link{st.Stack, pathOf("stack", st.Stack)}, State: s.stackBadge(st)}
 	c.Release = servingRelease(st)
 	_, c.Why = render.StackState(st)

@@ -29,11 +29,11 @@ func overviewBrowser(t *testing.T, c clients.Cluster) *browser {
 	return b
 }
 
-func overviewSnapshot(t *testing.T, c clients.Cluster) (*session, *snapshot) {
+func overviewState(t *testing.T, c clients.Cluster) (*session, *clusterState) {
 	s := newSession(t.Context(), c)
-	snap, err := s.watcher.take(t.Context(), nil)
+	cs, err := s.watcher.take(t.Context(), nil)
 	require.NoError(t, err)
-	return s, snap
+	return s, cs
 }
 
 // slowBackups is a cluster with a late backup, which it only reports once `answers` is closed.
@@ -90,7 +90,7 @@ func TestOverviewAttention(t *testing.T) {
 		return []doctor.Finding{{About: id, Problem: "the doctor says", Subject: doctor.Subject{Kind: kind, ID: id}}}
 	}
 	for name, c := range map[string]struct {
-		spoil      func(*snapshot)
+		spoil      func(*clusterState)
 		findings   []doctor.Finding
 		err        error
 		isFull     bool
@@ -99,32 +99,35 @@ func TestOverviewAttention(t *testing.T) {
 		"healthy": {has: "Nothing needs you", lacks: "notice"},
 		"error":   {err: errors.New("timed out"), has: "timed out", lacks: "Nothing needs you"},
 		"failed since": {
-			spoil: func(s *snapshot) { s.stacks[0].Services[0].State = api.ServiceFailing }, lacks: "Nothing needs you",
+			spoil: func(s *clusterState) { s.stacks[0].Services[0].State = api.ServiceFailing },
+			lacks: "Nothing needs you",
 		},
-		"no leader": {spoil: func(s *snapshot) { s.info.Leader = "" }, has: "no leader", lacks: "Nothing needs you"},
+		"no leader": {
+			spoil: func(s *clusterState) { s.info.Leader = "" }, has: "no leader", lacks: "Nothing needs you",
+		},
 		"down once": {
-			spoil:    func(s *snapshot) { s.nodes.Nodes[0].Status = api.NodeDown },
+			spoil:    func(s *clusterState) { s.nodes.Nodes[0].Status = api.NodeDown },
 			findings: about(doctor.KindNode, evil), has: "is down", lacks: "doctor says",
 		},
 		"starting": {findings: about(doctor.KindService, "shop/web"), lacks: "doctor says"},
 		"unplaced": {
-			spoil:    func(s *snapshot) { s.tasks.Tasks[0] = &api.Task{ServiceId: "shop/web"} },
+			spoil:    func(s *clusterState) { s.tasks.Tasks[0] = &api.Task{ServiceId: "shop/web"} },
 			findings: about(doctor.KindService, "shop/web"), has: "doctor says", lacks: "Nothing needs you",
 		},
 		"removed": {findings: about(doctor.KindStack, "gone"), lacks: "/stack/gone"},
 		"capped":  {findings: late(5), has: "Show 2 more", lacks: "shop/v3"},
 		"all":     {findings: late(5), isFull: true, has: "shop/v4", lacks: "more"},
 		"viewer": {
-			spoil: func(s *snapshot) { s.info.Role = api.RoleView }, findings: late(1),
+			spoil: func(s *clusterState) { s.info.Role = api.RoleView }, findings: late(1),
 			has: "Run <code>orch backup run", lacks: "<form",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, snap := overviewSnapshot(t, newFake(1))
+			s, cs := overviewState(t, newFake(1))
 			if c.spoil != nil {
-				c.spoil(snap)
+				c.spoil(cs)
 			}
-			text := s.attention(t.Context(), snap, diagnosis{time.Now(), c.findings, c.err}, nil, c.isFull).Render()
+			text := s.attention(t.Context(), cs, diagnosis{time.Now(), c.findings, c.err}, nil, c.isFull).Render()
 			require.Contains(t, text, c.has)
 			require.NotContains(t, text, c.lacks)
 		})
@@ -141,20 +144,20 @@ func (unknownRollouts) WatchRollout(
 }
 
 func TestOverviewShowsAPausedRolloutOnce(t *testing.T) {
-	s, snap := overviewSnapshot(t, unknownRollouts{newFake(1)})
-	snap.stacks[0].Outcome = api.OutcomePaused
-	snap.service("shop/web").Rollout = &api.Rollout{ServiceId: "shop/web", Outcome: api.OutcomePaused}
+	s, cs := overviewState(t, unknownRollouts{newFake(1)})
+	cs.stacks[0].Outcome = api.OutcomePaused
+	cs.service("shop/web").Rollout = &api.Rollout{ServiceId: "shop/web", Outcome: api.OutcomePaused}
 	paused := doctor.Finding{About: "stack shop", Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"}}
-	e := s.attention(t.Context(), snap, diagnosis{at: time.Now(), findings: []doctor.Finding{paused}}, nil, false)
+	e := s.attention(t.Context(), cs, diagnosis{at: time.Now(), findings: []doctor.Finding{paused}}, nil, false)
 	require.Len(t, e.Items, 1)
 	require.Equal(t, "rollout:shop/web", e.Items[0].ID)
 	require.Contains(t, e.Items[0].HTML, "notice warn")
 }
 
 func TestOverviewShowsAFailedServiceOnce(t *testing.T) {
-	_, snap := overviewSnapshot(t, newFake(1))
+	_, cs := overviewState(t, newFake(1))
 	web := doctor.Subject{Kind: doctor.KindService, ID: "shop/web"}
-	all := snap.problems([]doctor.Finding{{
+	all := cs.problems([]doctor.Finding{{
 		About: "stack shop", Problem: "web: no database; failed 5 times", Remedy: doctor.RemedyRollBackStack,
 		Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
 	}, {
@@ -171,7 +174,7 @@ func TestOverviewShowsAFailedServiceOnce(t *testing.T) {
 func TestPagesSayOnceWhatServesAfterARollback(t *testing.T) {
 	const why = "web.3 failed: no config"
 	c := newRolloutCluster(t)
-	r, p := c.status.Rollout, stackPage{T: t, snap: c.snapshot()}
+	r, p := c.status.Rollout, stackPage{T: t, cs: c.clusterState()}
 	r.Release, r.Outcome, r.Reason, c.status.Signals = 3, api.OutcomeRolledBack, why, nil
 	r.Journal[2] = endedOp(&api.Op{Kind: api.OpWaitHealthy, Reason: why}, false)
 	web := &api.ServiceStatus{
@@ -181,9 +184,9 @@ func TestPagesSayOnceWhatServesAfterARollback(t *testing.T) {
 		Stack: "shop", Release: 3, StableRelease: 2, Failed: true, Outcome: api.OutcomeRolledBack, Reason: why,
 		Phase: api.PhaseRollback, FailedLog: "shop/web.3#1", Services: []*api.ServiceStatus{web},
 	}
-	p.snap.stacks[0], p.snap.nodes, p.snap.info.Leader = st, &api.ListNodesResponse{}, "n"
+	p.cs.stacks[0], p.cs.nodes, p.cs.info.Leader = st, &api.ListNodesResponse{}, "n"
 	p.client = &stackCluster{cluster: c.cluster, releases: []*api.Release{{Number: 3, Reason: why}}}
-	overview := p.snap.stackCards(false).Render() + p.snap.problems([]doctor.Finding{{
+	overview := p.cs.stackCards(false).Render() + p.cs.problems([]doctor.Finding{{
 		About: "stack shop", Summary: status.AftermathOf(st).Summary(), Problem: why,
 		Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
 	}})[0].element("n").Render()
@@ -204,33 +207,33 @@ func TestPagesSayOnceWhatServesAfterARollback(t *testing.T) {
 }
 
 func TestOverviewNetworks(t *testing.T) {
-	snap := &snapshot{}
-	require.Nil(t, snap.networkTable(false))
+	cs := &clusterState{}
+	require.Nil(t, cs.networkTable(false))
 	for i := range shownNetworks + 1 {
-		snap.networks = append(snap.networks, &api.NetworkStatus{
+		cs.networks = append(cs.networks, &api.NetworkStatus{
 			Network: &api.Network{Id: fmt.Sprint("shop/n", i), Subnet: fmt.Sprintf("10.0.%d.0/24", i)},
 		})
 	}
-	snap.networks[0].Network.Spec = &api.NetworkSpec{Encrypted: true, Internal: true}
-	snap.networks[1].Network.Id = evil
-	text := snap.networkTable(false).Render()
+	cs.networks[0].Network.Spec = &api.NetworkSpec{Encrypted: true, Internal: true}
+	cs.networks[1].Network.Id = evil
+	text := cs.networkTable(false).Render()
 	for _, want := range []string{"shop/n0", "10.0.0.0/24", ">encrypted, internal<", "not encrypted", "Show all 6"} {
 		require.Contains(t, text, want)
 	}
 	require.NotContains(t, text, "<script>")
 	require.NotContains(t, text, "shop/n5")
-	require.Contains(t, snap.networkTable(true).Render(), "shop/n5")
+	require.Contains(t, cs.networkTable(true).Render(), "shop/n5")
 }
 
 func TestOverviewStacks(t *testing.T) {
-	c := (&snapshot{}).stackCard(&api.StackStatus{Stack: "shop", Converged: true, Services: []*api.ServiceStatus{
+	c := (&clusterState{}).stackCard(&api.StackStatus{Stack: "shop", Converged: true, Services: []*api.ServiceStatus{
 		{Name: "web", State: api.ServiceRunning, Want: 2, Ready: 2, Urls: []string{"https://shop.test"}},
 		{Name: "db", State: api.ServiceFailing, Want: 1},
 	}})
 	require.Equal(t, badge{"failing", bad}, c.State)
 	require.Equal(t, []link{{"shop.test", "https://shop.test"}}, c.URLs)
 	require.Equal(t, "failing 0/1", c.Services[1].Count)
-	require.Contains(t, (&snapshot{}).stackCards(false).Render(), "Deploy your first stack")
+	require.Contains(t, (&clusterState{}).stackCards(false).Render(), "Deploy your first stack")
 }
 
 func TestOverviewShowsACanaryAmongManyTasks(t *testing.T) {
@@ -238,9 +241,9 @@ func TestOverviewShowsACanaryAmongManyTasks(t *testing.T) {
 		c := newFake(tasks)
 		c.tasks[0].Version = "b"
 		c.tasks[1].NodeId, c.tasks[1].Status = "", nil
-		_, snap := overviewSnapshot(t, c)
-		snap.service("shop/web").Rollout = &api.Rollout{FromVersion: "a", ToVersion: "b"}
-		text := snap.nodeCards(nil).Render()
+		_, cs := overviewState(t, c)
+		cs.service("shop/web").Rollout = &api.Rollout{FromVersion: "a", ToVersion: "b"}
+		text := cs.nodeCards(nil).Render()
 		require.Equal(t, 1, strings.Count(text, "<b>new</b>"))
 		require.Equal(t, 3, strings.Count(text, `class="tile `))
 		require.Contains(t, text, "No node yet")

@@ -19,8 +19,8 @@ import (
 	"orch/cmd/internal/web/tree"
 )
 
-// content renders what a page shows of a snapshot: an element with the id "main".
-type content func(ctx context.Context, s *snapshot) (*tree.Element, error)
+// content renders what a page shows of the cluster state: an element with the id "main".
+type content func(ctx context.Context, s *clusterState) (*tree.Element, error)
 
 // layout is the data of the template of all pages.
 type layout struct {
@@ -37,17 +37,17 @@ type layout struct {
 func (s *session) page(w http.ResponseWriter, r *http.Request) {
 	v, err := s.viewOf(r.URL)
 	var main *tree.Element
-	snap := &snapshot{}
+	cs := &clusterState{}
 	if err == nil {
 		defer s.watcher.look()()
-		if snap = s.watcher.fresh(r.Context()); snap == nil {
+		if cs = s.watcher.fresh(r.Context()); cs == nil {
 			http.Redirect(w, r, "/", http.StatusSeeOther) // the session has ended, or the client is gone
 			return
 		}
-		if snap.info == nil { // it has never answered
-			err = errors.New(snap.problem)
+		if cs.info == nil { // it has never answered
+			err = errors.New(cs.problem)
 		} else {
-			main, err = v.show.frame(r.Context(), snap)
+			main, err = v.show.frame(r.Context(), cs)
 		}
 	}
 	if err != nil {
@@ -57,9 +57,9 @@ func (s *session) page(w http.ResponseWriter, r *http.Request) {
 		}.element("why")))
 	}
 	data := layout{
-		Title: cmp.Or(v.title, "Not found"), Address: r.URL.RequestURI(), Cluster: snap.info.GetCluster().GetName(),
+		Title: cmp.Or(v.title, "Not found"), Address: r.URL.RequestURI(), Cluster: cs.info.GetCluster().GetName(),
 		Sections: sections, Trail: v.trail, Message: s.takeMessage(), Main: template.HTML(main.Render()),
-		Warning: snap.warning(), Zone: zoneText(time.Now()),
+		Warning: cs.warning(), Zone: zoneText(time.Now()),
 	}
 	if len(v.trail) > 0 {
 		data.Section = v.trail[0].Address

@@ -68,7 +68,7 @@ func (c buggyTrash) ListVolumes(
 }
 
 func TestAPanicOfTheTrashBecomesAnError(t *testing.T) {
-	snap := &snapshot{info: &api.InfoResponse{Cluster: &api.Cluster{VolumesRecorded: true}}}
-	_, err := fetchVolumeList(t.Context(), buggyTrash{newFake(1)}, snap, "", false)
+	cs := &clusterState{info: &api.InfoResponse{Cluster: &api.Cluster{VolumesRecorded: true}}}
+	_, err := fetchVolumeList(t.Context(), buggyTrash{newFake(1)}, cs, "", false)
 	require.ErrorIs(t, err, errPanic)
 }

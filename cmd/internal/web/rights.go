@@ -44,7 +44,7 @@ var procedures = map[string]string{
 }
 
 // may reports whether the engine lets the operator do an action to some stacks, or without any, to the whole cluster.
-func (s *snapshot) may(action string, stacks ...string) bool {
+func (s *clusterState) may(action string, stacks ...string) bool {
 	return access.Allows(s.info.Role, s.info.Stacks, procedures[action], stacks...)
 }
 
@@ -53,7 +53,7 @@ func (s *snapshot) may(action string, stacks ...string) bool {
 type offered struct{ button }
 
 // offer returns the buttons that the operator may press.
-func (s *snapshot) offer(buttons ...button) (all []offered) {
+func (s *clusterState) offer(buttons ...button) (all []offered) {
 	for _, b := range buttons {
 		if b.Action == "" || s.may(b.Action, b.stacks()...) {
 			all = append(all, offered{b})

@@ -28,11 +28,11 @@ var offerPattern = regexp.MustCompile(
 
 // checkOffers renders a page for each operator. want has what the page adds for shop's team, for other deployers and
 // for admins, separated by "|". Viewers and other teams get nothing.
-func checkOffers(t *testing.T, snap *snapshot, want string, render func() string) {
+func checkOffers(t *testing.T, cs *clusterState, want string, render func() string) {
 	t.Helper()
 	added := strings.Split("||"+want+"||", "|")
 	for i, operator := range testOperators {
-		snap.info = &api.InfoResponse{Cluster: snap.info.GetCluster(), Role: operator.Role, Stacks: operator.Stacks}
+		cs.info = &api.InfoResponse{Cluster: cs.info.GetCluster(), Role: operator.Role, Stacks: operator.Stacks}
 		got := map[string]bool{}
 		for _, m := range offerPattern.FindAllStringSubmatch(render(), -1) {
 			got[strings.Join(m[1:], "")] = true
@@ -86,11 +86,11 @@ func TestEveryPageOffersWhatItsOperatorMayDo(t *testing.T) {
 	} {
 		visited[page.address] = true
 		synctest.Test(t, func(t *testing.T) { // so that no view gives up on a response
-			_, snap := overviewSnapshot(t, page.cluster)
-			web := snap.service("shop/web")
+			_, cs := overviewState(t, page.cluster)
+			web := cs.service("shop/web")
 			web.Mode, web.Urls = api.ModeReplicated, []string{"https://shop.test"}
-			checkOffers(t, snap, page.want, func() string {
-				text := stackPage{T: t, snap: snap}.openWith(page.cluster, page.address)()
+			checkOffers(t, cs, page.want, func() string {
+				text := stackPage{T: t, cs: cs}.openWith(page.cluster, page.address)()
 				require.Contains(t, text, "<main", page.address)
 				return text
 			})
@@ -101,13 +101,13 @@ func TestEveryPageOffersWhatItsOperatorMayDo(t *testing.T) {
 	}
 
 	p := newStackPage(t)
-	p.snap.stacks[0].Stopped = true
-	checkOffers(t, p.snap, "start", p.open("/stack/shop"))
+	p.cs.stacks[0].Stopped = true
+	checkOffers(t, p.cs, "start", p.open("/stack/shop"))
 	canary := newRolloutCluster(t)
-	canary.earlier, p.snap = 1, canary.snapshot()
-	p.snap.nodes = &api.ListNodesResponse{}
-	checkOffers(t, p.snap, "signal rollback-service", p.openWith(canary, "/rollout/shop/web"))
-	checkOffers(t, p.snap, "signal", p.openWith(canary, "/"))
+	canary.earlier, p.cs = 1, canary.clusterState()
+	p.cs.nodes = &api.ListNodesResponse{}
+	checkOffers(t, p.cs, "signal rollback-service", p.openWith(canary, "/rollout/shop/web"))
+	checkOffers(t, p.cs, "signal", p.openWith(canary, "/"))
 }
 
 func TestRemediesAreOfferedToThoseWhoMayApplyThem(t *testing.T) {
@@ -118,13 +118,14 @@ func TestRemediesAreOfferedToThoseWhoMayApplyThem(t *testing.T) {
 		doctor.RemedyActivateNode: "|| activate-node", doctor.RemedyTestWebhook: "|| test-webhook",
 		doctor.RemedyRebalance: "|| rebalance",
 	} {
-		snap, f := &snapshot{}, doctor.Finding{Remedy: remedy, Subject: doctor.Subject{ID: "shop/data", Stack: "shop"}}
+		cs := &clusterState{}
+		f := doctor.Finding{Remedy: remedy, Subject: doctor.Subject{ID: "shop/data", Stack: "shop"}}
 		if remedy == doctor.RemedyRollBackStack {
 			f.Subject.ID = "shop"
 		}
-		checkOffers(t, snap, want, func() string {
+		checkOffers(t, cs, want, func() string {
 			n := notice{Tone: warn}
-			snap.addFinding(&n, f)
+			cs.addFinding(&n, f)
 			return n.element("n").Render()
 		})
 	}
@@ -132,7 +133,7 @@ func TestRemediesAreOfferedToThoseWhoMayApplyThem(t *testing.T) {
 
 func TestATeamIsNotOfferedWhatNeedsAGrant(t *testing.T) {
 	c, p := newServiceCluster(1), newStackPage(t)
-	p.snap.info.Stacks, p.snap.tasks.Tasks[0].Version = []string{"shop"}, "a"
+	p.cs.info.Stacks, p.cs.tasks.Tasks[0].Version = []string{"shop"}, "a"
 	c.details.DeployRefusal, c.details.ClosedVersions = "`orch operator allow ci privileged`", []string{"a"}
 	p.has(p.openWith(c, "/service/shop/web")(), "allow ci privileged", `!action="/do"`)
 	p.has(p.openWith(c, "/task/shop/web.1%231")(), "web.1", `!id="console"`)

@@ -19,7 +19,7 @@ func (s *session) rollout(id string) content {
 	var usage recent[api.GetUsageResponse]
 	var rollback serviceRollback
 	var source strategySource
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		status, err := newestRollout(ctx, s.client, id)
 		if err != nil {
 			return nil, err
@@ -48,14 +48,14 @@ func (s *session) rollout(id string) content {
 		var back []offered
 		var noRollback *tree.Element
 		if r.Outcome != api.OutcomeRolledBack { // or the button would undo an earlier rollout than this page's
-			back, noRollback = rollback.button(ctx, s.client, snap, id)
+			back, noRollback = rollback.button(ctx, s.client, cs, id)
 		}
 		head.Buttons = append(head.Buttons, back...)
 		return pageOf(
-			head.element(), rolloutBanner(snap, status, state).element("state"), noRollback,
+			head.element(), rolloutBanner(cs, status, state).element("state"), noRollback,
 			rolloutTimeline(steps, outlook),
 			group("detail", "column span-7",
-				rolloutVersions(snap, status, history),
+				rolloutVersions(cs, status, history),
 				source.element(ctx, s.client, r, steps)),
 			cmp.Or(failedPart("charts", usage.err), charts), gaps,
 		), nil
@@ -63,11 +63,11 @@ func (s *session) rollout(id string) content {
 }
 
 // rolloutBanner says what state a rollout is in. A success doesn't hide that the service has broken since.
-func rolloutBanner(snap *snapshot, status *api.RolloutStatus, state rolloutState) notice {
+func rolloutBanner(cs *clusterState, status *api.RolloutStatus, state rolloutState) notice {
 	n := notice{Tone: state.badge.Tone, Title: link{Text: state.headline}, Text: state.details}
-	n.Buttons = rolloutButtons(snap, status)
+	n.Buttons = rolloutButtons(cs, status)
 	stack, _ := spec.SplitServiceID(status.Service)
-	if st := snap.stack(stack); st.GetRelease() == status.Rollout.Release {
+	if st := cs.stack(stack); st.GetRelease() == status.Rollout.Release {
 		n.Buttons = append(n.Buttons, failedLogButton(st)...)
 	}
 	now := badgeOf(status.Status.GetState())

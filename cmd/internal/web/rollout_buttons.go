@@ -9,7 +9,7 @@ import (
 )
 
 // rolloutButtons returns a button for each signal that the operator can send to a rollout. At most one is primary.
-func rolloutButtons(snap *snapshot, r *api.RolloutStatus) []offered {
+func rolloutButtons(cs *clusterState, r *api.RolloutStatus) []offered {
 	if r.GetRollout() == nil {
 		return nil
 	}
@@ -20,7 +20,7 @@ func rolloutButtons(snap *snapshot, r *api.RolloutStatus) []offered {
 			all = append(all, signalButton(r, signal))
 		}
 	}
-	return snap.offer(all...)
+	return cs.offer(all...)
 }
 
 // rolloutResumes reports whether resuming is the way to continue a rollout: an operator has paused it, or its rollback

@@ -9,8 +9,8 @@ import (
 )
 
 // rolloutNotice returns a notice about a service's rollout if that is in progress or needs a person, or else none.
-func (s *session) rolloutNotice(ctx context.Context, snap *snapshot, serviceID string) notice {
-	if !rolloutIsOpen(snap.service(serviceID).GetRollout()) {
+func (s *session) rolloutNotice(ctx context.Context, cs *clusterState, serviceID string) notice {
+	if !rolloutIsOpen(cs.service(serviceID).GetRollout()) {
 		return notice{}
 	}
 	n := notice{Tone: warn, Title: link{"Rollout of " + serviceID, pathOf("rollout", serviceID)}}
@@ -22,7 +22,7 @@ func (s *session) rolloutNotice(ctx context.Context, snap *snapshot, serviceID s
 		return notice{}
 	default:
 		st := rolloutStateOf(r)
-		n.Tone, n.Buttons = st.badge.Tone, rolloutButtons(snap, r)
+		n.Tone, n.Buttons = st.badge.Tone, rolloutButtons(cs, r)
 		n.Title.Text = serviceID + ": " + st.headline
 		n.Text = []string{rolloutChange(r.Rollout) + ". " + st.details[0]}
 		if change := render.SourceChange(r.FromSource, r.ToSource, "→"); change != "" {

@@ -126,8 +126,8 @@ func (c *rolloutCluster) SignalRollout(
 	return connect.NewResponse(&api.SignalRolloutResponse{}), nil
 }
 
-func (c *rolloutCluster) snapshot() *snapshot {
-	return &snapshot{
+func (c *rolloutCluster) clusterState() *clusterState {
+	return &clusterState{
 		at: time.Now(), info: &api.InfoResponse{Role: c.role}, tasks: &api.ListTasksResponse{Tasks: c.tasks},
 		stacks: []*api.StackStatus{{
 			Stack: "shop", Services: []*api.ServiceStatus{{Name: "web", Rollout: c.status.Rollout}},
@@ -138,7 +138,7 @@ func (c *rolloutCluster) snapshot() *snapshot {
 // expect checks that the page has some texts in this order, and lacks others.
 func (c *rolloutCluster) expect(t *testing.T, wanted []string, unwanted ...string) {
 	t.Helper()
-	page, err := (&session{client: c}).rollout("shop/web")(t.Context(), c.snapshot())
+	page, err := (&session{client: c}).rollout("shop/web")(t.Context(), c.clusterState())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +180,7 @@ func TestRolloutShowsBothSources(t *testing.T) {
 	c.status.FromSource = &api.Source{Commit: "1111111111", Subject: "Fix"}
 	c.status.ToSource = &api.Source{Commit: "2222222222", Subject: evil}
 	c.expect(t, []string{"web:1<", "1111111 (Fix)", "web:2<", "2222222 ("})
-	html := (&session{client: c}).rolloutNotice(t.Context(), c.snapshot(), "shop/web").element("n").Render()
+	html := (&session{client: c}).rolloutNotice(t.Context(), c.clusterState(), "shop/web").element("n").Render()
 	if !strings.Contains(html, "1111111 (Fix) → 2222222 (") || strings.Contains(html, "<script>") {
 		t.Errorf("the notice is %s", html)
 	}
@@ -258,12 +258,12 @@ func TestRolloutViewAfterItHasStopped(t *testing.T) {
 // Each page shows a measure once, for the last minute, although the newest sample differs from it.
 func TestPromoteComesWithTheFiguresOfBothVersions(t *testing.T) {
 	c, p := newRolloutCluster(t), newStackPage(t)
-	p.snap = c.snapshot()
-	p.snap.nodes = &api.ListNodesResponse{}
+	p.cs = c.clusterState()
+	p.cs.nodes = &api.ListNodesResponse{}
 	s, canaries := &session{client: c}, canaryTraffic{}
 	overview := func() string {
 		canaries["shop/web"] = &polled[api.GetUsageResponse]{value: c.usage, at: time.Now().Add(time.Hour)}
-		return s.attention(t.Context(), p.snap, diagnosis{}, canaries, false).Render()
+		return s.attention(t.Context(), p.cs, diagnosis{}, canaries, false).Render()
 	}
 	p.has(overview(), "no HTTP requests to compare", "Promote")
 
@@ -313,8 +313,8 @@ func TestAnOperatorsRollbackIsWordedAsOne(t *testing.T) {
 
 func TestRollBackIsOfferedDuringARollout(t *testing.T) {
 	c, p := newRolloutCluster(t), newStackPage(t)
-	c.earlier, p.snap = 1, c.snapshot()
-	p.snap.stacks[0].Services[0].Converged = true
+	c.earlier, p.cs = 1, c.clusterState()
+	p.cs.stacks[0].Services[0].Converged = true
 	r := c.status.Rollout
 	for _, next := range []func(){
 		func() {}, func() { r.Journal[2].Kind = api.OpPause }, func() { r.Outcome = api.OutcomePaused },
@@ -371,7 +371,8 @@ func TestRolloutButtonsHaveOnePrimary(t *testing.T) {
 		{api.OutcomeNeedsOperator, api.PhaseForward, api.OpPause, "Retry:primary"},
 	} {
 		var got []string
-		for _, b := range rolloutButtons(&snapshot{info: &api.InfoResponse{Role: api.RoleDeploy}}, &api.RolloutStatus{
+		cs := &clusterState{info: &api.InfoResponse{Role: api.RoleDeploy}}
+		for _, b := range rolloutButtons(cs, &api.RolloutStatus{
 			Rollout: &api.Rollout{Outcome: test.outcome, Phase: test.phase, Journal: []*api.Op{{Kind: test.last}}},
 			Signals: []*api.Signal{{Name: api.SignalResume}, {Name: api.SignalRetry}},
 		}) {
@@ -391,7 +392,7 @@ func TestSignalReachesOnlyTheStepThatWasShown(t *testing.T) {
 	_, page := b.get("/rollout/shop/web")
 	token := regexp.MustCompile(`name="token" value="([^"]*)"`).FindStringSubmatch(page)[1]
 	form := url.Values{"action": {"signal"}, "token": {token}, "back": {"/rollout/shop/web"}}
-	for name, value := range rolloutButtons(c.snapshot(), c.status)[0].Fields {
+	for name, value := range rolloutButtons(c.clusterState(), c.status)[0].Fields {
 		form.Set(name, value)
 	}
 	promote := func(want string) {
@@ -414,14 +415,14 @@ func TestSignalReachesOnlyTheStepThatWasShown(t *testing.T) {
 func TestRolloutNoticeEndsWithTheRollout(t *testing.T) {
 	c := newRolloutCluster(t)
 	s := &session{client: c}
-	html := s.rolloutNotice(t.Context(), c.snapshot(), "shop/web").element("n").Render()
+	html := s.rolloutNotice(t.Context(), c.clusterState(), "shop/web").element("n").Render()
 	for _, want := range []string{"web:1 → web:2", `href="/rollout/shop/web"`, "Waiting for an operator", "Promote"} {
 		if !strings.Contains(html, want) {
 			t.Errorf("%q is missing: %s", want, html)
 		}
 	}
 	c.status.Rollout.Outcome = api.OutcomeSucceeded
-	if n := s.rolloutNotice(t.Context(), c.snapshot(), "shop/web"); n.element("n") != nil {
+	if n := s.rolloutNotice(t.Context(), c.clusterState(), "shop/web"); n.element("n") != nil {
 		t.Errorf("a rollout that succeeded has a notice: %v", n)
 	}
 }

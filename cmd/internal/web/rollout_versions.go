@@ -27,16 +27,18 @@ type versionSide struct {
 }
 
 // rolloutVersions returns the card with the traffic split and both versions.
-func rolloutVersions(snap *snapshot, status *api.RolloutStatus, traffic map[string]load.TrafficHistory) *tree.Element {
+func rolloutVersions(
+	cs *clusterState, status *api.RolloutStatus, traffic map[string]load.TrafficHistory,
+) *tree.Element {
 	r, hasTraffic := status.Rollout, len(traffic) > 0
 	column := func(side versionSide, version string) *tree.Element {
 		id := "version:" + side.Class
-		tasks := snap.tasksOf(func(t *api.Task) bool {
+		tasks := cs.tasksOf(func(t *api.Task) bool {
 			return t.ServiceId == r.ServiceId && (t.Version == r.ToVersion) == (version == r.ToVersion)
 		})
 		side.Tasks = readyOf(tasks)
 		items := append([]*tree.Element{element(id+":name", "rollout-side", side)},
-			versionTiles(snap, id, side.Label, tasks)...)
+			versionTiles(cs, id, side.Label, tasks)...)
 		if hasTraffic {
 			items = append(items, element(id+":figures", "rollout-figures", trafficFigures(traffic[version])))
 		}
@@ -116,7 +118,7 @@ func readyOf(tasks []*api.Task) string {
 
 // versionTiles returns the tiles of a version's tasks. If there are too many, those that aren't ready come first, and
 // a link leads to the rest.
-func versionTiles(snap *snapshot, id, label string, tasks []*api.Task) []*tree.Element {
+func versionTiles(cs *clusterState, id, label string, tasks []*api.Task) []*tree.Element {
 	var more *tree.Element
 	if n := len(tasks) - tilesPerVersion; n > 0 {
 		ready := slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return !state.Ready(t) })
@@ -124,5 +126,5 @@ func versionTiles(snap *snapshot, id, label string, tasks []*api.Task) []*tree.E
 		more = element(id+":more", "rollout-more",
 			link{cli.Counted(n, "more task"), pathOf("service", tasks[0].ServiceId)})
 	}
-	return []*tree.Element{snap.tiles(id+":tiles", label+" tasks", tasks), more}
+	return []*tree.Element{cs.tiles(id+":tiles", label+" tasks", tasks), more}
 }

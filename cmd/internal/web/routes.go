@@ -18,19 +18,19 @@ import (
 
 // routes is the view of all hostnames and their certificates.
 func (s *session) routes(q url.Values) content {
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		r, err := answer(s.client.ListRoutes(ctx, connect.NewRequest(&api.ListRoutesRequest{})))
 		if err != nil {
 			return nil, err
 		}
 		head := heading{Title: "Routes", Text: "The hostnames that the cluster serves, and their certificates."}
 		shown, pages := paged(r.Routes, rowsPerPage, q, "page")
-		return pageOf(head.element(), snap.routeTable(card{}, shown, r.Routes), pages.element("pages")), nil
+		return pageOf(head.element(), cs.routeTable(card{}, shown, r.Routes), pages.element("pages")), nil
 	}
 }
 
 // routeTable lists some of all routes, sorted by hostname. The buttons act on a hostname, so its first row has them.
-func (s *snapshot) routeTable(c card, routes, all []*api.RouteStatus) *tree.Element {
+func (s *clusterState) routeTable(c card, routes, all []*api.RouteStatus) *tree.Element {
 	var rows []row
 	for i, r := range routes {
 		target := cell{Links: []link{s.linkToService(r.Service)}, Note: r.HandOver}
@@ -53,7 +53,7 @@ func (s *snapshot) routeTable(c card, routes, all []*api.RouteStatus) *tree.Elem
 }
 
 // routeAddress returns the URL of a route, or "" if it has no single one. Its service's URLs have the public port.
-func (s *snapshot) routeAddress(r *api.RouteStatus) string {
+func (s *clusterState) routeAddress(r *api.RouteStatus) string {
 	for _, text := range s.service(r.Service).GetUrls() {
 		u, err := url.Parse(text)
 		if err == nil && u.Hostname() == r.Spec.GetHost() && !strings.Contains(r.Host, "*") {
@@ -65,7 +65,7 @@ func (s *snapshot) routeAddress(r *api.RouteStatus) string {
 }
 
 // routeState says whether the requests of a route are served.
-func (s *snapshot) routeState(r *api.RouteStatus) cell {
+func (s *clusterState) routeState(r *api.RouteStatus) cell {
 	c, svc := r.Certificate, s.service(r.Service)
 	switch {
 	case r.Problem != "":

@@ -12,7 +12,7 @@ import (
 
 func TestRoutesView(t *testing.T) {
 	p := newStackPage(t)
-	c := &api.CertificateStatus{State: api.CertificateValid, ExpiresAt: timestamppb.New(p.snap.at.Add(time.Hour))}
+	c := &api.CertificateStatus{State: api.CertificateValid, ExpiresAt: timestamppb.New(p.cs.at.Add(time.Hour))}
 	for _, path := range []string{"/", "/api"} {
 		p.client.routes = append(p.client.routes, &api.RouteStatus{
 			Host: "shop.test", Path: path, Service: "shop/web", Spec: &api.RouteSpec{Host: "shop.test"}, Certificate: c,
@@ -22,13 +22,13 @@ func TestRoutesView(t *testing.T) {
 	p.has(show(), `href="https://shop.test:8443/api"`, `good">serving`, "start-maintenance", "!retry-route")
 	c.State, c.Reason = api.CertificateFailing, evil
 	p.has(show(), `warn">renewal failing`, "retry-route")
-	c.ExpiresAt = timestamppb.New(p.snap.at.Add(-time.Hour))
+	c.ExpiresAt = timestamppb.New(p.cs.at.Add(-time.Hour))
 	p.has(show(), `bad">expired`, "!badge good")
 	c.ExpiresAt = nil
 	p.has(show(), `bad">failing`, "!badge good")
 	p.client.routes[0].Maintenance = &api.Maintenance{Message: evil}
 	p.has(show(), "in maintenance", "end-maintenance", "!start-maintenance")
-	p.snap.info.Role = api.RoleView
+	p.cs.info.Role = api.RoleView
 	p.has(show(), "!<form")
 }
 

@@ -19,8 +19,8 @@ const (
 // search lists what has a name that matches the parameter q.
 func (s *session) search(q url.Values) content {
 	query := strings.TrimSpace(q.Get("q"))
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
-		found := s.lookUp(ctx, snap, query)
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
+		found := s.lookUp(ctx, cs, query)
 		head, list := heading{Title: "Search"}, table{Columns: []string{"Name", "Kind", "State"}, Empty: empty{
 			Title: "Type a name into the search field",
 			Text:  "Search finds stacks, services, tasks, nodes, jobs, routes, volumes and secrets by name.",
@@ -75,12 +75,12 @@ func (s *session) suggest(w http.ResponseWriter, r *http.Request) {
 	}{found.entries[:min(len(found.entries), shownSuggestions)], more, found.problems})
 }
 
-// lookUpFor searches the newest snapshot for the parameter q of a request. The page with the field keeps that current.
+// lookUpFor searches the newest state for the parameter q of a request. The page with the field keeps that current.
 func (s *session) lookUpFor(r *http.Request) searchResults {
 	defer s.watcher.look()()
-	snap := s.watcher.next(r.Context(), nil)
-	if snap == nil { // the session has ended, or the client is gone
+	cs := s.watcher.next(r.Context(), nil)
+	if cs == nil { // the session has ended, or the client is gone
 		return searchResults{}
 	}
-	return s.lookUp(r.Context(), snap, r.URL.Query().Get("q"))
+	return s.lookUp(r.Context(), cs, r.URL.Query().Get("q"))
 }

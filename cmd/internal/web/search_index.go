@@ -71,11 +71,11 @@ type searchResults struct {
 }
 
 // lookUp searches the names of a cluster.
-func (s *session) lookUp(ctx context.Context, snap *snapshot, query string) searchResults {
+func (s *session) lookUp(ctx context.Context, cs *clusterState, query string) searchResults {
 	query = strings.ToLower(strings.TrimSpace(query))
 	listed, problems := s.listed.load(ctx, s.client)
 	var byFit [fitsNot][]searchEntry
-	for _, e := range append(snap.searchEntries(), listed...) {
+	for _, e := range append(cs.searchEntries(), listed...) {
 		if fit := e.fit(query); fit != fitsNot {
 			byFit[fit] = append(byFit[fit], e)
 		}
@@ -90,7 +90,7 @@ func (s *session) lookUp(ctx context.Context, snap *snapshot, query string) sear
 }
 
 // searchEntries returns the stacks, services, jobs, nodes and tasks.
-func (s *snapshot) searchEntries() (all []searchEntry) {
+func (s *clusterState) searchEntries() (all []searchEntry) {
 	add := func(kind, name string, state badge) {
 		all = append(all, searchEntry{kind, name, pathOf(kind, name), state})
 	}
@@ -116,7 +116,7 @@ func (s *snapshot) searchEntries() (all []searchEntry) {
 	return all
 }
 
-// searchLists caches the entries that a snapshot lacks, so that not every key press costs three calls. The zero value
+// searchLists caches the entries that clusterState lacks, so that not every key press costs three calls. The zero value
 // is empty. It is safe for concurrent use.
 type searchLists struct {
 	mu       sync.Mutex

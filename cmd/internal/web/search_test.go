@@ -60,7 +60,7 @@ func TestSearchRanksNames(t *testing.T) {
 	c := &searchedCluster{cluster: newFake(1)}
 	s := newSession(t.Context(), c)
 	defer s.end()
-	snap, err := s.watcher.take(t.Context(), nil)
+	cs, err := s.watcher.take(t.Context(), nil)
 	require.NoError(t, err)
 	for query, want := range map[string]string{
 		" SHOP ": "/stack/shop /service/shop/web /job/shop/report /routes /secrets#secrets:shop/key " +
@@ -72,7 +72,7 @@ func TestSearchRanksNames(t *testing.T) {
 		"":        "",
 	} {
 		var got []string
-		for _, e := range s.lookUp(t.Context(), snap, query).entries {
+		for _, e := range s.lookUp(t.Context(), cs, query).entries {
 			got = append(got, e.Address)
 		}
 		require.Equal(t, want, strings.Join(got, " "), "%q", query)

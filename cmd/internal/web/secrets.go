@@ -16,7 +16,7 @@ import (
 
 // secrets is the view of the secrets and their users. It shows neither values nor digests.
 func (s *session) secrets(q url.Values) content {
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		r, err := answer(s.client.ListSecrets(ctx, connect.NewRequest(&api.ListSecretsRequest{})))
 		if err != nil {
 			return nil, err
@@ -29,7 +29,7 @@ func (s *session) secrets(q url.Values) content {
 		ids, pages := paged(slices.Sorted(maps.Keys(values)), rowsPerPage, q, "page")
 		var rows []row
 		for _, id := range ids {
-			rows = append(rows, row{id, snap.secretCells(values[id])})
+			rows = append(rows, row{id, cs.secretCells(values[id])})
 		}
 		head := heading{Title: "Secrets", Text: "Values are stored encrypted, and are never shown here."}
 		list := table{Columns: []string{"Secret", "Stack", "Changed", "Used by"}, Empty: empty{
@@ -41,7 +41,7 @@ func (s *session) secrets(q url.Values) content {
 }
 
 // secretCells describes a secret by the values of it that are kept.
-func (s *snapshot) secretCells(values []*api.SecretValue) []cell {
+func (s *clusterState) secretCells(values []*api.SecretValue) []cell {
 	stack := cell{Text: cmp.Or(values[0].Stack, "All stacks")}
 	if s.stack(values[0].Stack) != nil {
 		stack.Address = pathOf("stack", values[0].Stack)

@@ -29,13 +29,13 @@ func (s *session) service(id string, q url.Values) content {
 	var details serviceDetails
 	var rollback serviceRollback
 	var source runningSource
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
-		svc := snap.service(id)
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
+		svc := cs.service(id)
 		switch {
 		case svc == nil:
 			return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no service %q", id))
 		case svc.Mode == api.ModeJob:
-			return job(ctx, snap)
+			return job(ctx, cs)
 		}
 		if !svc.Converged || svc.Failed {
 			s.loadExplanation(ctx, &explanation, id, svc.State+svc.Reason)
@@ -43,25 +43,25 @@ func (s *session) service(id string, q url.Values) content {
 			explanation = recent[api.Explanation]{}
 		}
 		s.loadServiceUsage(ctx, &usage, id)
-		tasks := snap.tasksOf(func(t *api.Task) bool { return t.ServiceId == id })
-		rollout := s.rolloutNotice(ctx, snap, id)
+		tasks := cs.tasksOf(func(t *api.Task) bool { return t.ServiceId == id })
+		rollout := s.rolloutNotice(ctx, cs, id)
 		rollout.Comparison = compareVersions(svc.Rollout, usage.response, usage.err)
-		s.loadDetails(ctx, &details, snap, id)
-		head := serviceHeading(snap, id, tasks, details)
-		back, noRollback := rollback.button(ctx, s.client, snap, id)
+		s.loadDetails(ctx, &details, cs, id)
+		head := serviceHeading(cs, id, tasks, details)
+		back, noRollback := rollback.button(ctx, s.client, cs, id)
 		head.Buttons = append(head.Buttons, back...)
 		problem := serviceProblem(svc, head.State, explanation.response, rollout.Tone != "")
 		stack, _ := spec.SplitServiceID(id)
 		if !rolloutIsOpen(svc.Rollout) { // otherwise its notice has both sources
 			label := "Source"
-			code := source.cell(ctx, s.client, snap.stack(stack), func(all *api.Source) string {
+			code := source.cell(ctx, s.client, cs.stack(stack), func(all *api.Source) string {
 				own := spec.ServiceSource(all, svc.Name)
 				label = spec.SourceLabel(own)
 				return spec.SourceText(own)
 			})
 			head.Facts = append(head.Facts, fact{label, code})
 		}
-		if st := snap.stack(stack); hasRecovered(svc) && svc.Warning == "" && svc.Rollout.GetRelease() == st.Release {
+		if st := cs.stack(stack); hasRecovered(svc) && svc.Warning == "" && svc.Rollout.GetRelease() == st.Release {
 			problem = cmp.Or(stackFailure(st).element("problem"), problem)
 		}
 		return pageOf(slices.Concat([]*tree.Element{
@@ -70,20 +70,20 @@ func (s *session) service(id string, q url.Values) content {
 			rollout.element("rollout:" + id), noRollback,
 		}, scaling.elements(ctx, s.client, id, svc), []*tree.Element{
 			serviceCharts(usage, id, svc.Autoscale != nil),
-			taskList(snap, tasks, usage.response, pathOf("service", id), q),
+			taskList(cs, tasks, usage.response, pathOf("service", id), q),
 			logCard(pathOf("service", id), q, "span-8"),
-		}, serviceConfiguration(details), diagnosisFolds(snap, id, explanation))...), nil
+		}, serviceConfiguration(details), diagnosisFolds(cs, id, explanation))...), nil
 	}
 }
 
-func serviceHeading(snap *snapshot, id string, tasks []*api.Task, details serviceDetails) heading {
-	svc := snap.service(id)
+func serviceHeading(cs *clusterState, id string, tasks []*api.Task, details serviceDetails) heading {
+	svc := cs.service(id)
 	stack, name := spec.SplitServiceID(id)
-	h := heading{Title: name, State: snap.serviceBadge(stack, svc)}
+	h := heading{Title: name, State: cs.serviceBadge(stack, svc)}
 	if !render.IsAsleep(svc) {
 		h.Facts = append(h.Facts, fact{"Ready", cell{Text: fmt.Sprintf("%d of %d", svc.Ready, svc.Want)}})
 	}
-	h.Facts = append(h.Facts, serviceImageFacts(svc, tasks, snap.tasks.Images)...)
+	h.Facts = append(h.Facts, serviceImageFacts(svc, tasks, cs.tasks.Images)...)
 	var urls, ports []link
 	for _, u := range svc.Urls {
 		urls = append(urls, urlLink(u))
@@ -97,11 +97,11 @@ func serviceHeading(snap *snapshot, id string, tasks []*api.Task, details servic
 		text := rolloutStateOf(&api.RolloutStatus{Rollout: r}).badge.Text
 		h.Facts = append(h.Facts, fact{"Latest " + termsOf(r).Noun, cell{Text: text, Address: pathOf("rollout", id)}})
 	}
-	knowsGrants := len(snap.info.Stacks) == 0 || details.err == nil // only teams need any
+	knowsGrants := len(cs.info.Stacks) == 0 || details.err == nil // only teams need any
 	if why := details.response.GetDeployRefusal(); why != "" {
 		h.Text = "You need a grant to scale or restart it. " + strings.Join(strings.Fields(why), " ")
-	} else if knowsGrants && !snap.stack(stack).Stopped {
-		h.Buttons = snap.offer(serviceButtons(id, svc)...)
+	} else if knowsGrants && !cs.stack(stack).Stopped {
+		h.Buttons = cs.offer(serviceButtons(id, svc)...)
 	}
 	return h
 }

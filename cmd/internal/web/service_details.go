@@ -22,15 +22,15 @@ const detailsLife = 15 * time.Second
 // serviceDetails is what `orch service inspect` prints for the operator. It has placeholders for secrets, no values.
 type serviceDetails = recent[api.InspectServiceResponse]
 
-func (s *session) loadDetails(ctx context.Context, details *serviceDetails, snap *snapshot, id string) {
+func (s *session) loadDetails(ctx context.Context, details *serviceDetails, cs *clusterState, id string) {
 	call := func(ctx context.Context) (*connect.Response[api.InspectServiceResponse], error) {
 		return s.client.InspectService(ctx, connect.NewRequest(&api.InspectServiceRequest{Service: id}))
 	}
-	details.refresh(ctx, snap.revision(id), detailsLife, call)
+	details.refresh(ctx, cs.revision(id), detailsLife, call)
 }
 
 // revision returns a text that changes whenever a release that may affect a service starts, turns around or ends.
-func (s *snapshot) revision(serviceID string) string {
+func (s *clusterState) revision(serviceID string) string {
 	stack, _ := spec.SplitServiceID(serviceID)
 	st, svc := s.stack(stack), s.service(serviceID)
 	return fmt.Sprintln(st.GetRelease(), st.GetPhase(), st.GetOutcome(), svc.GetRelease(), svc.GetVersion())

@@ -70,13 +70,13 @@ func serviceProblem(svc *api.ServiceStatus, b badge, e *api.Explanation, hasRoll
 }
 
 // diagnosisFolds returns the details that end the page of a service or a task. Those without entries are nil.
-func diagnosisFolds(snap *snapshot, id string, e recent[api.Explanation]) []*tree.Element {
+func diagnosisFolds(cs *clusterState, id string, e recent[api.Explanation]) []*tree.Element {
 	return []*tree.Element{
 		failedPart("attempts", e.err),
 		foldedTable("attempts", "Attempts", attemptRows(e.response),
 			"Task", "State", "Node", "Exit code", "Since", "Reason"),
 		foldedTable("placement", "Placement by node", placementRows(e.response), "Task", "Nodes", "Reason"),
-		foldedTable("health", "Health history", healthRows(snap.events, id), "Time", "Task", "Event", "Message"),
+		foldedTable("health", "Health history", healthRows(cs.events, id), "Time", "Task", "Event", "Message"),
 	}
 }
 

@@ -33,13 +33,13 @@ func (p *serviceRollback) life() time.Duration {
 // button returns the button that rolls a service back, or none if the cluster would refuse that. If the cluster can't
 // tell, it returns a notice instead.
 func (p *serviceRollback) button(
-	ctx context.Context, c clients.Cluster, snap *snapshot, id string,
+	ctx context.Context, c clients.Cluster, cs *clusterState, id string,
 ) ([]offered, *tree.Element) {
-	if stack, _ := spec.SplitServiceID(id); !snap.may("rollback-service", stack) {
+	if stack, _ := spec.SplitServiceID(id); !cs.may("rollback-service", stack) {
 		return nil, nil
 	}
 	life := p.life()
-	p.refresh(ctx, snap.revision(id), life, func(ctx context.Context) (*connect.Response[api.ApplyResponse], error) {
+	p.refresh(ctx, cs.revision(id), life, func(ctx context.Context) (*connect.Response[api.ApplyResponse], error) {
 		return c.RollbackService(ctx, connect.NewRequest(&api.RollbackServiceRequest{Service: id, Confirm: true}))
 	})
 	if p.isRefused() {
@@ -48,7 +48,7 @@ func (p *serviceRollback) button(
 		return nil, failedPart("rollback", p.err)
 	}
 	to := p.response.Repeats
-	return snap.offer(button{
+	return cs.offer(button{
 		Label: "Roll back", Style: danger, Action: "rollback-service",
 		Fields: map[string]string{"service": id, "release": fmt.Sprint(to)},
 		Ask: &question{

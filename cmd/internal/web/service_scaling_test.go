@@ -106,8 +106,8 @@ func (c *scalingCluster) sleep() {
 // has checks the page at an address as stackPage does.
 func (c *scalingCluster) has(t *testing.T, address string, texts ...string) {
 	t.Helper()
-	_, snap := overviewSnapshot(t, c)
-	p := stackPage{t, c.stackCluster, snap}
+	_, cs := overviewState(t, c)
+	p := stackPage{t, c.stackCluster, cs}
 	p.has(p.openWith(c, address)(), texts...)
 }
 

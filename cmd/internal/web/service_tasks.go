@@ -36,7 +36,9 @@ func taskName(id string) string {
 }
 
 // taskList returns the card with the tasks of the service at path. Those that aren't ready come first.
-func taskList(snap *snapshot, tasks []*api.Task, usage *api.GetUsageResponse, path string, q url.Values) *tree.Element {
+func taskList(
+	cs *clusterState, tasks []*api.Task, usage *api.GetUsageResponse, path string, q url.Values,
+) *tree.Element {
 	c := card{Title: "Tasks", Class: "service-list span-4"}
 	if len(tasks) == 0 {
 		return c.element("tasks", empty{Title: "No tasks are running"}.element("tasks:empty"))
@@ -58,8 +60,8 @@ func taskList(snap *snapshot, tasks []*api.Task, usage *api.GetUsageResponse, pa
 	items := make([]*tree.Element, len(tasks))
 	for i, t := range tasks {
 		items[i] = element("task:"+t.Id, "service-entry", listEntry{
-			Name: link{taskName(t.SlotId), pathOf("task", t.Id)}, State: attemptBadge(t), IsNew: snap.isNew(t),
-			Details: []string{snap.tasks.NodeNames[t.NodeId], spec.ShortImage(snap.tasks.Images[t.Id]), memory[t.Id]},
+			Name: link{taskName(t.SlotId), pathOf("task", t.Id)}, State: attemptBadge(t), IsNew: cs.isNew(t),
+			Details: []string{cs.tasks.NodeNames[t.NodeId], spec.ShortImage(cs.tasks.Images[t.Id]), memory[t.Id]},
 			Reason:  api.TaskReason(t),
 		})
 	}

@@ -63,7 +63,7 @@ func (c *serviceCluster) open(t *testing.T, address string) func() *tree.Element
 	v, err := newSession(t.Context(), c).viewOf(u)
 	require.NoError(t, err)
 	return func() *tree.Element {
-		page, err := v.show(t.Context(), &snapshot{
+		page, err := v.show(t.Context(), &clusterState{
 			info: &api.InfoResponse{Role: c.role}, tasks: &api.ListTasksResponse{Tasks: c.tasks},
 			stacks: []*api.StackStatus{{Stack: "shop", Services: []*api.ServiceStatus{c.status}}},
 		})

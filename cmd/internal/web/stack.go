@@ -21,27 +21,27 @@ func (s *session) stack(name string) content {
 	var releases stackReleases
 	var listed listedVolumes
 	canaries := canaryTraffic{}
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
-		st := snap.stack(name)
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
+		st := cs.stack(name)
 		if st == nil {
 			return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no stack %q", name))
 		}
-		releases.refresh(ctx, s.client, snap, st)
+		releases.refresh(ctx, s.client, cs, st)
 		var volumes *tree.Element
 		if len(releases.newest.GetVolumes()) > 0 {
 			s.loadVolumes(ctx, &listed, &api.ListVolumesRequest{Stack: name})
 			volumes = stackVolumes(name, listed)
 		}
-		items := []*tree.Element{stackHeading(snap, st).element(), stackFailure(st).element("failure")}
+		items := []*tree.Element{stackHeading(cs, st).element(), stackFailure(st).element("failure")}
 		for _, svc := range st.Services {
 			id := spec.ServiceID(name, svc.Name)
-			n := s.rolloutNotice(ctx, snap, id)
+			n := s.rolloutNotice(ctx, cs, id)
 			n.Comparison = canaries.compare(ctx, s.client, svc.Rollout)
 			items = append(items, n.element("rollout:"+id))
 		}
-		items = append(items, stackServices(snap, st), s.stackRoutes(ctx, snap, st))
+		items = append(items, stackServices(cs, st), s.stackRoutes(ctx, cs, st))
 		var dependencies *tree.Element
-		if g := graphOf(snap, st, releases.newest); len(g.Boxes) > 0 {
+		if g := graphOf(cs, st, releases.newest); len(g.Boxes) > 0 {
 			dependencies = card{Title: "Dependencies"}.element("dependencies", element("graph", "graph", g))
 		}
 		if dependencies == nil && volumes == nil {
@@ -53,7 +53,7 @@ func (s *session) stack(name string) content {
 	}
 }
 
-func stackHeading(snap *snapshot, st *api.StackStatus) heading {
+func stackHeading(cs *clusterState, st *api.StackStatus) heading {
 	var urls cell
 	for _, svc := range st.Services {
 		for _, u := range svc.Urls {
@@ -63,7 +63,7 @@ func stackHeading(snap *snapshot, st *api.StackStatus) heading {
 	if shown := 4; len(urls.Links) > shown {
 		urls.Links = append(urls.Links[:shown], link{fmt.Sprintf("%d more", len(urls.Links)-shown), "#routes"})
 	}
-	h := heading{Title: st.Stack, State: snap.stackBadge(st), Facts: []fact{
+	h := heading{Title: st.Stack, State: cs.stackBadge(st), Facts: []fact{
 		{"Release", cell{Text: fmt.Sprint(servingRelease(st))}},
 		{"Tasks", cell{Text: readyTasks(st)}},
 		{"Expires", cell{Text: dayAndMinute(st.ExpiresAt)}},
@@ -74,22 +74,22 @@ func stackHeading(snap *snapshot, st *api.StackStatus) heading {
 	case st.Removed:
 	case st.Stopped:
 		start := button{Label: "Start", Style: primary, Action: "start", Fields: fields}
-		h.Buttons = append(h.Buttons, snap.offer(start)...)
+		h.Buttons = append(h.Buttons, cs.offer(start)...)
 	default:
 		ask := &question{
 			Title: "Stop stack " + st.Stack + "?", Confirm: "Stop the stack",
 			Text: []string{"All of its tasks stop. Its releases and volumes are kept, and you can start it again."},
 		}
 		stop := button{Label: "Stop", Style: danger, Action: "stop", Fields: fields, Ask: ask}
-		h.Buttons = append(h.Buttons, snap.offer(stop)...)
+		h.Buttons = append(h.Buttons, cs.offer(stop)...)
 	}
 	return h
 }
 
-func stackServices(snap *snapshot, st *api.StackStatus) *tree.Element {
+func stackServices(cs *clusterState, st *api.StackStatus) *tree.Element {
 	var rows, jobs []row
 	for _, svc := range st.Services {
-		state := cell{State: snap.serviceBadge(st.Stack, svc), Note: cmp.Or(status.OwnReason(st, svc), svc.Warning)}
+		state := cell{State: cs.serviceBadge(st.Stack, svc), Note: cmp.Or(status.OwnReason(st, svc), svc.Warning)}
 		if svc.Reason == "" {
 			state.Note = cmp.Or(state.Note, svc.LastFailure)
 		}
@@ -137,7 +137,7 @@ func readyCell(svc *api.ServiceStatus) (c cell) {
 }
 
 // stackRoutes returns the routes of a stack, or nil if it has none.
-func (s *session) stackRoutes(ctx context.Context, snap *snapshot, st *api.StackStatus) *tree.Element {
+func (s *session) stackRoutes(ctx context.Context, cs *clusterState, st *api.StackStatus) *tree.Element {
 	if !slices.ContainsFunc(st.Services, func(svc *api.ServiceStatus) bool { return len(svc.Urls) > 0 }) {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (s *session) stackRoutes(ctx context.Context, snap *snapshot, st *api.Stack
 		stack, _ := spec.SplitServiceID(r.Service)
 		return stack != st.Stack
 	})
-	return snap.routeTable(card{Title: "Routes", More: link{"All routes", routesSection.Address}}, own, r.Routes)
+	return cs.routeTable(card{Title: "Routes", More: link{"All routes", routesSection.Address}}, own, r.Routes)
 }
 
 func stackVolumes(stack string, listed listedVolumes) *tree.Element {

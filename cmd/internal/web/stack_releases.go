@@ -31,10 +31,10 @@ type stackReleases struct {
 	at      time.Time
 }
 
-func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, snap *snapshot, st *api.StackStatus) {
-	mayRollBack := snap.may("rollback", st.Stack) && !st.Removed
+func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, cs *clusterState, st *api.StackStatus) {
+	mayRollBack := cs.may("rollback", st.Stack) && !st.Removed
 	version := fmt.Sprint(st.Release, st.Outcome, st.Phase, st.Stopped, mayRollBack)
-	if version == c.version && snap.at.Sub(c.at) < releasesEvery {
+	if version == c.version && cs.at.Sub(c.at) < releasesEvery {
 		return
 	}
 	r, err := answer(client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: st.Stack})))
@@ -53,7 +53,7 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, sna
 		if i == 0 {
 			c.newest, item.IsExplained = release.Spec, stackFailure(st).Tone != "" && release.Reason == st.Reason
 		} else if mayRollBack {
-			item.Buttons = snap.offer(rollbackButton(previews, client, st, r.Releases[0], release)...)
+			item.Buttons = cs.offer(rollbackButton(previews, client, st, r.Releases[0], release)...)
 		}
 		if i+1 < len(r.Releases) {
 			item.Previous = r.Releases[i+1].Number
@@ -66,7 +66,7 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, sna
 		items = append(items[:unfoldedReleases],
 			element("older", "older-releases", cli.Counted(len(older), "older release"), older...))
 	}
-	c.list, c.version, c.at = card{Title: "Releases"}.element("releases", items...), version, snap.at
+	c.list, c.version, c.at = card{Title: "Releases"}.element("releases", items...), version, cs.at
 }
 
 // runningSource caches the code that a stack runs.

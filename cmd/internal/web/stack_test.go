@@ -108,12 +108,12 @@ func (c *stackCluster) Audit(
 type stackPage struct {
 	*testing.T
 	client *stackCluster
-	snap   *snapshot
+	cs     *clusterState
 }
 
 func newStackPage(t *testing.T) stackPage {
 	c := &stackCluster{cluster: newFake(1)}
-	return stackPage{t, c, &snapshot{
+	return stackPage{t, c, &clusterState{
 		at: time.Now(), info: &api.InfoResponse{Role: api.RoleDeploy},
 		nodes: &api.ListNodesResponse{}, tasks: &api.ListTasksResponse{Tasks: c.tasks},
 		stacks: []*api.StackStatus{{Stack: "shop", Release: 2, Converged: true, Services: []*api.ServiceStatus{
@@ -134,7 +134,7 @@ func (p stackPage) openWith(c clients.Cluster, address string) func() string {
 	}
 	return func() string {
 		p.Helper()
-		e, err := v.show(p.Context(), p.snap)
+		e, err := v.show(p.Context(), p.cs)
 		if err != nil {
 			return err.Error()
 		}
@@ -180,10 +180,10 @@ func TestStackView(t *testing.T) {
 		"!Roll back to release 2", "Stop the stack", `href="/service/shop/db" class="bad"`, `href="/volume/shop/data"`,
 		`href="/events?stack=shop"`, `href="https://shop.test:8443"`, `!id="failure"`)
 
-	st := p.snap.stacks[0]
+	st := p.cs.stacks[0]
 	web := st.Services[1]
 	web.State, web.Rollout = api.ServiceUpdating, &api.Rollout{FromVersion: "a", ToVersion: "b"}
-	p.has(stackServices(&snapshot{}, st).Render(), "rolling out: 0 of 1 updated")
+	p.has(stackServices(&clusterState{}, st).Render(), "rolling out: 0 of 1 updated")
 	web.Rollout = nil
 
 	st.Failed, st.Outcome, st.Reason = true, api.OutcomeFailed, "no such image"
@@ -195,7 +195,7 @@ func TestStackView(t *testing.T) {
 
 	st.Stopped = true
 	p.has(p.open("/stack/shop")(), `value="start"`, `!value="stop"`)
-	p.snap.info.Role = api.RoleView
+	p.cs.info.Role = api.RoleView
 	p.has(p.open("/stack/shop")(), "!<form")
 }
 
@@ -257,7 +257,7 @@ func TestStacksHaveASection(t *testing.T) {
 	}
 	p := newStackPage(t)
 	p.has(p.open("/stacks")(), `href="/stack/shop"`, `bad">failing`, "1 of 1 ready", `href="https://shop.test:8443"`)
-	p.snap.stacks = nil
+	p.cs.stacks = nil
 	p.has(p.open("/stacks")(), "Deploy your first stack")
 }
 
@@ -280,7 +280,7 @@ func TestPagesNameWhatServesAfterAFailure(t *testing.T) {
 			r.Source = &api.Source{Commit: fmt.Sprint("commit", n), Subject: evil}
 			p.client.releases = append(p.client.releases, r)
 		}
-		st, service := p.snap.stacks[0], serviceWithReleases{newServiceCluster(1), p.client}
+		st, service := p.cs.stacks[0], serviceWithReleases{newServiceCluster(1), p.client}
 		st.Release, st.StableRelease, st.Outcome, st.Failed = 3, 2, outcome, true
 		st.Services = []*api.ServiceStatus{{
 			Name: "web", State: api.OutcomeRolledBack, Want: 1, Ready: 1, Release: 3,

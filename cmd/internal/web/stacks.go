@@ -13,15 +13,15 @@ import (
 // stacks is the view of all stacks.
 func (s *session) stacks(q url.Values) content {
 	var sources map[string]runningSource // of the stacks that were shown last
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		ctx, cancel := context.WithTimeout(ctx, recentTimeout) // for all sources
 		defer cancel()
 		cached := sources
 		sources = map[string]runningSource{}
 		t := table{Columns: []string{"Stack", "State", "Release", "Commit", "Tasks", "URLs"}, Empty: noStacks}
-		all := urgentFirst(snap.stacks, rowsPerPage, func(st *api.StackStatus) tone { return snap.stackBadge(st).Tone })
+		all := urgentFirst(cs.stacks, rowsPerPage, func(st *api.StackStatus) tone { return cs.stackBadge(st).Tone })
 		list := pagedTable(t, "page", all, q, func(st *api.StackStatus) row {
-			c, source := snap.stackCard(st), cached[st.Stack]
+			c, source := cs.stackCard(st), cached[st.Stack]
 			commit := source.cell(ctx, s.client, st, render.CommitCell)
 			sources[st.Stack] = source
 			return row{st.Stack, []cell{

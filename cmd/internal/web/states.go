@@ -18,7 +18,7 @@ var (
 )
 
 // stackBadge returns the state of a stack, or of its worst service if that is worse and needs a person.
-func (s *snapshot) stackBadge(st *api.StackStatus) badge {
+func (s *clusterState) stackBadge(st *api.StackStatus) badge {
 	text, _ := render.StackState(st)
 	if st.Outcome == api.OutcomePaused || st.Outcome == api.OutcomeNeedsOperator {
 		text = st.Outcome
@@ -45,7 +45,7 @@ func isStackAsleep(st *api.StackStatus) bool {
 }
 
 // serviceBadge returns the state of a service. One that the API calls in progress may not get on without a person.
-func (s *snapshot) serviceBadge(stack string, svc *api.ServiceStatus) badge {
+func (s *clusterState) serviceBadge(stack string, svc *api.ServiceStatus) badge {
 	b, id := badgeOf(svc.State), spec.ServiceID(stack, svc.Name)
 	if hasRecovered(svc) && svc.Want > 0 {
 		b = badgeOf(api.ServiceRunning)

@@ -104,10 +104,10 @@ func TestOperationsShowTheirBytes(t *testing.T) {
 		_, handler := apiconnect.NewClusterServiceHandler(progressStreams{status: status})
 		server := httptest.NewServer(handler)
 		t.Cleanup(server.Close)
-		client, snap := apiconnect.NewClusterServiceClient(http.DefaultClient, server.URL), newStackPage(t).snap
+		client, cs := apiconnect.NewClusterServiceClient(http.DefaultClient, server.URL), newStackPage(t).cs
 		v := &volumesView{session: newSession(t.Context(), client)}
 		require.Eventually(t, func() bool {
-			text := operationElement(snap, c, v.operation(t.Context(), snap, c.Row)).Render()
+			text := operationElement(cs, c, v.operation(t.Context(), cs, c.Row)).Render()
 			return strings.Contains(text, sizeText(uint64(1<<20))+" of "+sizeText(uint64(4<<20)))
 		}, time.Minute, time.Millisecond, kind)
 	}
@@ -116,7 +116,7 @@ func TestOperationsShowTheirBytes(t *testing.T) {
 func TestMoveWithoutTasksHasNoDowntime(t *testing.T) {
 	c := newStorageCluster()
 	m := &api.VolumeMove{From: "n1", To: "n2", Volumes: []*api.VolumeStatus{c.volume}}
-	ask := describeMove(newStackPage(t).snap, "shop/data", m).Buttons[0].Ask
+	ask := describeMove(newStackPage(t).cs, "shop/data", m).Buttons[0].Ask
 	require.Equal(t, []string{"No task has to stop."}, ask.Text)
 	require.Empty(t, ask.Inputs)
 	_, _, err := replanMove(t.Context(), c, url.Values{"from": {"n1"}, "to": {"n2"}})
@@ -131,7 +131,7 @@ func TestRestoreDialog(t *testing.T) {
 		Warnings: []string{"backup bbbb is newer, but is skipped; `--backup bbbb` chooses it anyway"},
 	}
 	show := func(r *api.RestoreVolumeRequest) string {
-		return describeRestore(r, plan).element(p.snap, "/").Render()
+		return describeRestore(r, plan).element(p.cs, "/").Render()
 	}
 	p.has(show(&api.RestoreVolumeRequest{Volume: "shop/data"}), "within 48 hours", "nothing is overwritten",
 		"but is skipped.", "!--backup", `href="/volume/shop/data?restore=bbbb"`)

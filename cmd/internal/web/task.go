@@ -22,14 +22,14 @@ func (s *session) task(id string, q url.Values) content {
 	var explanation recent[api.Explanation]
 	var details serviceDetails
 	isWanted := func(task string) bool { return task == id }
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
-		t := taskNamed(snap.tasks.Tasks, id)
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
+		t := taskNamed(cs.tasks.Tasks, id)
 		s.loadExplanation(ctx, &explanation, id, t.GetStatus().GetState().String())
 		for _, slot := range explanation.response.GetSlots() {
 			t = cmp.Or(t, taskNamed(slot.Tasks, id))
 		}
 		if stack, _ := spec.SplitServiceID(id); t == nil && connect.CodeOf(explanation.err) == connect.CodeNotFound &&
-			strings.Contains(id, "#") && snap.stack(stack) != nil {
+			strings.Contains(id, "#") && cs.stack(stack) != nil {
 			return removedTask(id, q), nil
 		}
 		if t == nil {
@@ -41,9 +41,9 @@ func (s *session) task(id string, q url.Values) content {
 		if t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING {
 			s.loadServiceUsage(ctx, &usage, t.ServiceId)
 			charts = taskChartRow(usage, taskChartSpecs(usage.response, isWanted))
-			if stack, _ := spec.SplitServiceID(t.ServiceId); snap.may("console", stack) {
-				if len(snap.info.Stacks) > 0 { // only teams need grants
-					s.loadDetails(ctx, &details, snap, t.ServiceId)
+			if stack, _ := spec.SplitServiceID(t.ServiceId); cs.may("console", stack) {
+				if len(cs.info.Stacks) > 0 { // only teams need grants
+					s.loadDetails(ctx, &details, cs, t.ServiceId)
 				}
 				if details.err == nil && !slices.Contains(details.response.GetClosedVersions(), t.Version) {
 					console, logClass = element("enter", "console", id), "span-7"
@@ -51,8 +51,8 @@ func (s *session) task(id string, q url.Values) content {
 			}
 		}
 		return pageOf(append([]*tree.Element{
-			taskHeading(snap, t).element(), taskProblem(t), charts, logCard(pathOf("task", id), q, logClass), console,
-		}, diagnosisFolds(snap, id, explanation)...)...), nil
+			taskHeading(cs, t).element(), taskProblem(t), charts, logCard(pathOf("task", id), q, logClass), console,
+		}, diagnosisFolds(cs, id, explanation)...)...), nil
 	}
 }
 
@@ -71,11 +71,11 @@ func taskNamed(tasks []*api.Task, id string) *api.Task {
 	return nil
 }
 
-func taskHeading(snap *snapshot, t *api.Task) heading {
-	node := snap.tasks.NodeNames[t.NodeId]
+func taskHeading(cs *clusterState, t *api.Task) heading {
+	node := cs.tasks.NodeNames[t.NodeId]
 	return heading{Title: taskName(t.Id), State: attemptBadge(t), Facts: []fact{
 		{"Node", cell{Text: node, Address: pathOf("node", node)}},
-		{"Image", cell{Text: spec.ShortImage(snap.tasks.Images[t.Id]), IsCode: true}},
+		{"Image", cell{Text: spec.ShortImage(cs.tasks.Images[t.Id]), IsCode: true}},
 		{"Address", cell{Text: t.Status.GetAddress(), IsCode: true}},
 		{"Started", cell{Text: render.ClockTime(t.Status.GetStartedAt())}},
 		{"Exit code", cell{Text: strings.TrimSuffix(render.ExitCode(t), "-")}},

@@ -15,7 +15,7 @@ type tile struct {
 }
 
 // tiles returns a tile for each task. The label names the list for screen readers.
-func (s *snapshot) tiles(id, label string, tasks []*api.Task) *tree.Element {
+func (s *clusterState) tiles(id, label string, tasks []*api.Task) *tree.Element {
 	items := make([]*tree.Element, len(tasks))
 	for i, t := range tasks {
 		items[i] = element("tile:"+t.Id, "tile", s.tile(t))
@@ -23,7 +23,7 @@ func (s *snapshot) tiles(id, label string, tasks []*api.Task) *tree.Element {
 	return element(id, "tiles", label, items...)
 }
 
-func (s *snapshot) tile(t *api.Task) tile {
+func (s *clusterState) tile(t *api.Task) tile {
 	_, name := spec.SplitServiceID(t.SlotId)
 	st := taskBadge(t)
 	title := t.Id + ": " + st.Text
@@ -34,7 +34,7 @@ func (s *snapshot) tile(t *api.Task) tile {
 }
 
 // isNew reports whether a task has the new version of a rollout that is in progress or halted.
-func (s *snapshot) isNew(t *api.Task) bool {
+func (s *clusterState) isNew(t *api.Task) bool {
 	r := s.service(t.ServiceId).GetRollout()
 	return rolloutIsOpen(r) && !render.IsOperatorRollback(r) && r.FromVersion != r.ToVersion && t.Version == r.ToVersion
 }

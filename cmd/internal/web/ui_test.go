@@ -394,9 +394,9 @@ func BenchmarkLive(b *testing.B) {
 	show := s.overview(nil)
 	for i := 0; b.Loop(); i++ {
 		c.set(7, i%2 == 0, "")
-		snap, err := s.watcher.take(b.Context(), nil)
+		cs, err := s.watcher.take(b.Context(), nil)
 		if err == nil {
-			_, err = show(b.Context(), snap)
+			_, err = show(b.Context(), cs)
 		}
 		if err != nil {
 			b.Fatal(err)

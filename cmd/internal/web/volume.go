@@ -41,13 +41,13 @@ func (s *session) volume(id string, q url.Values) content {
 	return v.show
 }
 
-func (v *volumeView) show(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+func (v *volumeView) show(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 	unknown := connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no volume %q", v.id))
 	stack, name, _ := strings.Cut(v.id, "/")
 	if stack == "" || name == "" {
 		return nil, unknown
 	}
-	l, listErr := v.list(ctx, snap, stack)
+	l, listErr := v.list(ctx, cs, stack)
 	backups, err := v.backups.get(ctx, backupsEvery, firstPatience, backupsOf(v.client, v.id))
 	var items []*tree.Element
 	if l == nil {
@@ -56,32 +56,32 @@ func (v *volumeView) show(ctx context.Context, snap *snapshot) (*tree.Element, e
 		if l = l.only(v.id); len(l.copies)+len(l.trash)+len(backups.GetStatuses()) == 0 && backups != nil {
 			return nil, unknown
 		}
-		items = v.copies(ctx, snap, l, backups)
+		items = v.copies(ctx, cs, l, backups)
 	}
 	items = append(items, failedPart("backups", err))
 	if backups != nil {
-		items = append(items, v.runs.schedule(ctx, snap, backups.Statuses, v.query)...)
+		items = append(items, v.runs.schedule(ctx, cs, backups.Statuses, v.query)...)
 	}
 	if l != nil && len(l.trash) > 0 {
-		items = append(items, volumeTrashTable(snap, l.trash, v.volumeSizes(snap), v.query))
+		items = append(items, volumeTrashTable(cs, l.trash, v.volumeSizes(cs), v.query))
 	}
-	return pageOf(append(items, backupsTable(snap, backups.GetBackups(), v.query))...), nil
+	return pageOf(append(items, backupsTable(cs, backups.GetBackups(), v.query))...), nil
 }
 
 // copies returns the heading, what needs attention, and the copies in use if there are several.
 func (v *volumeView) copies(
-	ctx context.Context, snap *snapshot, l *volumeList, backups *api.ListBackupsResponse,
+	ctx context.Context, cs *clusterState, l *volumeList, backups *api.ListBackupsResponse,
 ) []*tree.Element {
-	sizes := v.volumeSizes(snap, l.copies...)
-	items := []*tree.Element{v.heading(snap, l, sizes, backups).element()}
+	sizes := v.volumeSizes(cs, l.copies...)
+	items := []*tree.Element{v.heading(cs, l, sizes, backups).element()}
 	seen := map[string]bool{}
 	for _, c := range l.copies {
 		if state, _ := l.badge(c); c.Problem != "" && state.Tone != busy {
-			items = append(items, v.problem(ctx, snap, c, state.Tone, len(backups.GetBackups()) > 0))
+			items = append(items, v.problem(ctx, cs, c, state.Tone, len(backups.GetBackups()) > 0))
 		}
 		if op := c.Row.GetOperation(); op != nil && !seen[op.Id] {
 			seen[op.Id] = true
-			items = append(items, operationElement(snap, c, v.operation(ctx, snap, c.Row)))
+			items = append(items, operationElement(cs, c, v.operation(ctx, cs, c.Row)))
 		}
 	}
 	if len(l.copies) < 2 {
@@ -90,14 +90,14 @@ func (v *volumeView) copies(
 	t := table{card: card{Title: "Copies"}, Columns: []string{"Node", "State", "Size", "Used by", "Stored as", ""}}
 	return append(items, pagedTable(t, "copies", l.copies, v.query, func(c *api.VolumeStatus) row {
 		return row{copyID(c), []cell{
-			{Links: nodeLinks(snap, c.Node)}, v.stateCell(ctx, snap, l, c), {Text: sizes.text(c)},
-			{Text: strings.Join(c.Slots, ", ")}, {Text: c.Place, IsCode: true}, {Buttons: moveButtons(snap, c)},
+			{Links: nodeLinks(cs, c.Node)}, v.stateCell(ctx, cs, l, c), {Text: sizes.text(c)},
+			{Text: strings.Join(c.Slots, ", ")}, {Text: c.Place, IsCode: true}, {Buttons: moveButtons(cs, c)},
 		}}
 	}))
 }
 
 func (v *volumeView) heading(
-	snap *snapshot, l *volumeList, sizes volumeSizes, backups *api.ListBackupsResponse,
+	cs *clusterState, l *volumeList, sizes volumeSizes, backups *api.ListBackupsResponse,
 ) heading {
 	h := heading{Title: v.id}
 	if len(l.copies) == 0 {
@@ -117,11 +117,11 @@ func (v *volumeView) heading(
 		h.Text = "No response from " + strings.Join(l.silent, ", ") + "."
 	}
 	h.Facts = []fact{
-		{cli.Plural(len(nodes), "Node"), cell{Links: nodeLinks(snap, nodes...)}},
-		{"Size", cell{Text: sizes.text(l.copies...)}}, {"Used by", cell{Links: slotServiceLinks(snap, slots)}},
+		{cli.Plural(len(nodes), "Node"), cell{Links: nodeLinks(cs, nodes...)}},
+		{"Size", cell{Text: sizes.text(l.copies...)}}, {"Used by", cell{Links: slotServiceLinks(cs, slots)}},
 	}
 	if c := l.copies[0]; len(l.copies) == 1 {
-		h.Buttons = moveButtons(snap, c)
+		h.Buttons = moveButtons(cs, c)
 		h.Facts = append(h.Facts, fact{"Last good backup", lastBackupCell(backups, c)},
 			fact{"Kind", cell{Text: c.Row.GetKind()}}, fact{"Stored as", cell{Text: c.Place, IsCode: true}})
 	}
@@ -130,7 +130,7 @@ func (v *volumeView) heading(
 
 // problem returns why tasks can't use a copy, and the way out. If its data is out of reach, that includes a recovery.
 func (v *volumeView) problem(
-	ctx context.Context, snap *snapshot, c *api.VolumeStatus, t tone, hasBackups bool,
+	ctx context.Context, cs *clusterState, c *api.VolumeStatus, t tone, hasBackups bool,
 ) *tree.Element {
 	n := notice{Tone: t, Title: link{Text: capitalized(c.Problem)}, Text: []string{asSentence(c.Advice)}}
 	lost := []string{api.VolumeUnreachable, api.VolumeStranded, api.VolumeMissing}
@@ -148,7 +148,7 @@ func (v *volumeView) problem(
 			fmt.Sprintf("Volume %s can be recovered from a backup. %s", restored.Id, describeLoss(restored)))
 	}
 	if plan != nil {
-		n.Buttons = snap.offer(planButton("Recover…", "restore-volume", c.Id, "recover", c.Node))
+		n.Buttons = cs.offer(planButton("Recover…", "restore-volume", c.Id, "recover", c.Node))
 	}
 	return n.element("problem:" + copyID(c))
 }

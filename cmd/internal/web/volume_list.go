@@ -31,7 +31,7 @@ type volumeList struct {
 
 // fetchVolumeList lists the volumes of a stack, or all. A stack that doesn't exist has none.
 func fetchVolumeList(
-	ctx context.Context, c clients.Cluster, snap *snapshot, stack string, sizes bool,
+	ctx context.Context, c clients.Cluster, cs *clusterState, stack string, sizes bool,
 ) (*volumeList, error) {
 	list := func(trash bool) (*api.ListVolumesResponse, error) {
 		request := &api.ListVolumesRequest{Stack: stack, Trash: trash, Sizes: sizes}
@@ -44,7 +44,7 @@ func fetchVolumeList(
 	var trash *api.ListVolumesResponse
 	var trashErr error
 	var work sync.WaitGroup
-	if snap.info.GetCluster().GetVolumesRecorded() { // older engines have no trash
+	if cs.info.GetCluster().GetVolumesRecorded() { // older engines have no trash
 		work.Go(func() {
 			trashErr = guarded(func() (err error) {
 				trash, err = list(true)
@@ -82,9 +82,9 @@ func (l *volumeList) only(id string) *volumeList {
 type volumeSizes map[string]*uint64
 
 // volumeSizes returns the newest sizes. They are measured again sooner if one of some copies is newer than they are.
-func (s *session) volumeSizes(snap *snapshot, wanted ...*api.VolumeStatus) volumeSizes {
+func (s *session) volumeSizes(cs *clusterState, wanted ...*api.VolumeStatus) volumeSizes {
 	measure := func(ctx context.Context) (*volumeSizes, error) {
-		l, err := fetchVolumeList(ctx, s.client, snap, "", true)
+		l, err := fetchVolumeList(ctx, s.client, cs, "", true)
 		if err != nil {
 			return nil, err
 		}

@@ -22,12 +22,12 @@ import (
 const defaultDowntime = 20 * time.Second
 
 // moveButtons returns the link to the plan of a copy's move, if it can move.
-func moveButtons(snap *snapshot, c *api.VolumeStatus) []offered {
+func moveButtons(cs *clusterState, c *api.VolumeStatus) []offered {
 	canMove := c.Condition == api.VolumeOK || c.Condition == api.VolumeSplit
 	if !canMove || c.Row.Busy() || c.Row.GetPerNode() || c.Unpinned {
 		return nil
 	}
-	return snap.offer(planButton("Move…", "move-volume", c.Id, "move", "", "from", c.Node))
+	return cs.offer(planButton("Move…", "move-volume", c.Id, "move", "", "from", c.Node))
 }
 
 // choice is an option of a list.
@@ -37,16 +37,16 @@ type choice struct{ Value, Text string }
 func (s *session) movePlan(id string, q url.Values) content {
 	var planned polled[api.VolumeMove]
 	request := &api.MoveVolumeRequest{Volume: id, From: q.Get("from"), To: q.Get("move")}
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		m, err := planned.get(ctx, planEvery, firstPatience, func(ctx context.Context) (*api.VolumeMove, error) {
 			return answer(s.client.PlanVolumeMove(ctx, connect.NewRequest(request)))
 		})
 		plan := noPlan(pathOf("volume", id), err)
 		if m != nil {
-			plan = describeMove(snap, id, m).element(snap, pathOf("volume", id))
+			plan = describeMove(cs, id, m).element(cs, pathOf("volume", id))
 		}
 		nodes := []choice{{"", "Let the cluster choose"}}
-		for _, n := range snap.nodes.GetNodes() {
+		for _, n := range cs.nodes.GetNodes() {
 			if n.Name != request.From {
 				nodes = append(nodes, choice{n.Name, strings.TrimSuffix(n.Name+" ("+n.Status+")", " (up)")})
 			}
@@ -58,7 +58,7 @@ func (s *session) movePlan(id string, q url.Values) content {
 	}
 }
 
-func describeMove(snap *snapshot, id string, m *api.VolumeMove) storagePlan {
+func describeMove(cs *clusterState, id string, m *api.VolumeMove) storagePlan {
 	switch {
 	case m.Operation != "":
 		return storagePlan{Title: "The move to " + m.To + " is in progress"}
@@ -73,7 +73,7 @@ func describeMove(snap *snapshot, id string, m *api.VolumeMove) storagePlan {
 		}
 		p.Entries = append(p.Entries, planEntry{v.Id, []fact{
 			{"Size", cell{Text: measuredSize(v)}},
-			{"Used by", cell{Links: slotServiceLinks(snap, v.Slots)}}, {"The old copy", cell{Text: left}},
+			{"Used by", cell{Links: slotServiceLinks(cs, v.Slots)}}, {"The old copy", cell{Text: left}},
 		}})
 	}
 	effect := "No task has to stop."

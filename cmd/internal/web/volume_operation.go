@@ -33,7 +33,7 @@ var operationSteps = map[string][]string{
 }
 
 // operation returns the state of a row's operation, with its progress once the cluster has reported some.
-func (v *volumesView) operation(ctx context.Context, snap *snapshot, row *api.Volume) *api.VolumeOperationStatus {
+func (v *volumesView) operation(ctx context.Context, cs *clusterState, row *api.Volume) *api.VolumeOperationStatus {
 	op := row.Operation
 	if row.Busy() {
 		open := func(ctx context.Context) (*connect.ServerStreamForClient[api.VolumeOperationStatus], error) {
@@ -46,8 +46,8 @@ func (v *volumesView) operation(ctx context.Context, snap *snapshot, row *api.Vo
 		}
 	}
 	name := func(id string) string {
-		if i := slices.IndexFunc(snap.nodes.GetNodes(), func(n *api.Node) bool { return n.Id == id }); i >= 0 {
-			return snap.nodes.Nodes[i].Name
+		if i := slices.IndexFunc(cs.nodes.GetNodes(), func(n *api.Node) bool { return n.Id == id }); i >= 0 {
+			return cs.nodes.Nodes[i].Name
 		}
 		return "a removed node"
 	}
@@ -63,7 +63,7 @@ type operationStep struct {
 }
 
 // operationElement returns the steps of an operation on a copy, or its outcome, or nil if that is no news.
-func operationElement(snap *snapshot, c *api.VolumeStatus, s *api.VolumeOperationStatus) *tree.Element {
+func operationElement(cs *clusterState, c *api.VolumeStatus, s *api.VolumeOperationStatus) *tree.Element {
 	op := s.Volumes[0].Operation
 	title := fmt.Sprintf("%s on %s", capitalized(state.Noun(op)), s.Target)
 	if op.Kind == api.OperationMove {
@@ -89,7 +89,7 @@ func operationElement(snap *snapshot, c *api.VolumeStatus, s *api.VolumeOperatio
 		steps = append(steps, element("step:"+op.Id+":"+name, "volume-step", step))
 	}
 	return element("operation:"+op.Id, "volume-operation", heading{
-		Title: title, Buttons: snap.offer(operationButtons(c, s)...),
+		Title: title, Buttons: cs.offer(operationButtons(c, s)...),
 		Text: strings.TrimSuffix("Started at "+dayAndSecond(op.StartedAt)+" by "+op.By, " by "),
 	}, steps...)
 }

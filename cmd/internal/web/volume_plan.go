@@ -70,8 +70,8 @@ type planEntry struct {
 }
 
 // element returns the plan, with a further button that leads back to an address.
-func (p storagePlan) element(snap *snapshot, back string) *tree.Element {
-	buttons := snap.offer(p.Buttons...)
+func (p storagePlan) element(cs *clusterState, back string) *tree.Element {
+	buttons := cs.offer(p.Buttons...)
 	if len(buttons) < len(p.Buttons) {
 		p.Text = append(p.Text, errNotAllowed.Error())
 	}

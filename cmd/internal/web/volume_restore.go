@@ -23,7 +23,7 @@ func (s *session) restorePlan(id string, q url.Values) content {
 	r := &api.RestoreVolumeRequest{
 		Volume: id, Backup: q.Get("restore"), From: q.Get("recover"), Recover: q.Has("recover"),
 	}
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		head, back := planHeading(restoreVerb(r)+" "+id), pathOf("volume", id)
 		if !r.Recover && r.Backup == "" {
 			return pageOf(head, noPlan(back, errors.New("the URL doesn't specify a backup"))), nil
@@ -32,7 +32,7 @@ func (s *session) restorePlan(id string, q url.Values) content {
 		if plan == nil {
 			return pageOf(head, noPlan(back, err)), nil
 		}
-		return pageOf(head, describeRestore(r, plan).element(snap, back)), nil
+		return pageOf(head, describeRestore(r, plan).element(cs, back)), nil
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // volumeTrashTable returns some copies in the trash, newest first.
-func volumeTrashTable(snap *snapshot, all []*api.VolumeStatus, sizes volumeSizes, q url.Values) *tree.Element {
+func volumeTrashTable(cs *clusterState, all []*api.VolumeStatus, sizes volumeSizes, q url.Values) *tree.Element {
 	all = slices.SortedStableFunc(slices.Values(all), func(a, b *api.VolumeStatus) int {
 		return b.Row.GetTrash().GetAt().AsTime().Compare(a.Row.GetTrash().GetAt().AsTime())
 	})
@@ -34,11 +34,11 @@ func volumeTrashTable(snap *snapshot, all []*api.VolumeStatus, sizes volumeSizes
 		isIncomplete := trash.GetSnapshot() != nil && trash.Snapshot.TakenAt == nil
 		if !trash.GetPurge() && !isIncomplete {
 			plan := planButton("Undelete…", "undelete-volume", v.Id, "undelete", generation, "node", v.Node)
-			buttons = snap.offer(plan)
+			buttons = cs.offer(plan)
 		}
 		return row{fmt.Sprint(copyID(v), ":", v.Row.GetNumber()), []cell{
 			{Text: v.Id, Address: pathOf("volume", v.Id), Note: "generation " + generation},
-			{Links: nodeLinks(snap, v.Node)}, {Text: sizes.text(v)}, reason, {Text: until}, {Buttons: buttons},
+			{Links: nodeLinks(cs, v.Node)}, {Text: sizes.text(v)}, reason, {Text: until}, {Buttons: buttons},
 		}}
 	})
 }
@@ -47,9 +47,9 @@ func volumeTrashTable(snap *snapshot, all []*api.VolumeStatus, sizes volumeSizes
 func (s *session) undeletePlan(id string, q url.Values) content {
 	var planned polled[api.VolumeResponse]
 	fields := url.Values{"volume": {id}, "node": {q.Get("node")}, "generation": {q.Get("undelete")}}
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		head, back := planHeading("Undelete "+id), pathOf("volume", id)
-		if !snap.may("undelete-volume", api.StackOfSubject(id)) { // the cluster would refuse even the dry run
+		if !cs.may("undelete-volume", api.StackOfSubject(id)) { // the cluster would refuse even the dry run
 			return pageOf(head, noPlan(back, errNotAllowed)), nil
 		}
 		r, err := planned.get(ctx, time.Hour, firstPatience, func(ctx context.Context) (*api.VolumeResponse, error) {
@@ -58,7 +58,7 @@ func (s *session) undeletePlan(id string, q url.Values) content {
 		if r == nil {
 			return pageOf(head, noPlan(back, err)), nil
 		}
-		return pageOf(head, describeUndelete(fields, r, s.volumeSizes(snap)).element(snap, back)), nil
+		return pageOf(head, describeUndelete(fields, r, s.volumeSizes(cs)).element(cs, back)), nil
 	}
 }
 

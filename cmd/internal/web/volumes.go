@@ -26,14 +26,14 @@ type volumesView struct {
 // volumes returns the page of all volumes, and of the trash.
 func (s *session) volumes(q url.Values) content {
 	v := &volumesView{session: s, query: q}
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		head := heading{Title: "Volumes"}
-		l, err := v.list(ctx, snap, "")
+		l, err := v.list(ctx, cs, "")
 		if l == nil {
 			return pageOf(head.element(), pendingPart("volumes", err)), nil
 		}
 		backups, err := v.backups.get(ctx, backupsEvery, firstPatience, backupsOf(s.client, ""))
-		sizes := s.volumeSizes(snap, l.copies...)
+		sizes := s.volumeSizes(cs, l.copies...)
 		if len(l.copies) > 0 {
 			head.Facts = []fact{
 				{"Copies in use", cell{Text: fmt.Sprint(len(l.copies))}},
@@ -43,23 +43,23 @@ func (s *session) volumes(q url.Values) content {
 		var trash *tree.Element
 		if len(l.trash) > 0 {
 			head.Facts = append(head.Facts, fact{"In the trash", cell{Text: sizes.text(l.trash...)}})
-			trash = volumeTrashTable(snap, l.trash, sizes, q)
+			trash = volumeTrashTable(cs, l.trash, sizes, q)
 		}
 		return pageOf(head.element(), silentNodes(l.silent, "The list of volumes may be incomplete."),
 			failedPart("backups", err),
-			v.table(ctx, snap, l, sizes, backups), trash), nil
+			v.table(ctx, cs, l, sizes, backups), trash), nil
 	}
 }
 
-func (v *volumesView) list(ctx context.Context, snap *snapshot, stack string) (*volumeList, error) {
+func (v *volumesView) list(ctx context.Context, cs *clusterState, stack string) (*volumeList, error) {
 	return v.listed.get(ctx, volumesEvery, firstPatience, func(ctx context.Context) (*volumeList, error) {
-		return fetchVolumeList(ctx, v.client, snap, stack, false)
+		return fetchVolumeList(ctx, v.client, cs, stack, false)
 	})
 }
 
 // table returns the copies in use: first those with a problem. backups is nil if they are unknown.
 func (v *volumesView) table(
-	ctx context.Context, snap *snapshot, l *volumeList, sizes volumeSizes, backups *api.ListBackupsResponse,
+	ctx context.Context, cs *clusterState, l *volumeList, sizes volumeSizes, backups *api.ListBackupsResponse,
 ) *tree.Element {
 	all := slices.Clone(l.copies)
 	slices.SortStableFunc(all, func(a, b *api.VolumeStatus) int {
@@ -70,24 +70,24 @@ func (v *volumesView) table(
 		Code: `mounts = [mount(volume("data"), "/data")]`,
 	}}
 	return pagedTable(t, "volumes", all, v.query, func(c *api.VolumeStatus) row {
-		users := cell{Links: slotServiceLinks(snap, c.Slots)}
+		users := cell{Links: slotServiceLinks(cs, c.Slots)}
 		if users.IsEmpty() {
 			users.Note = "nothing"
 		}
 		return row{copyID(c), []cell{
-			{Text: c.Id, Address: pathOf("volume", c.Id)}, v.stateCell(ctx, snap, l, c),
-			{Links: nodeLinks(snap, c.Node)}, {Text: sizes.text(c)}, users, lastBackupCell(backups, c),
+			{Text: c.Id, Address: pathOf("volume", c.Id)}, v.stateCell(ctx, cs, l, c),
+			{Links: nodeLinks(cs, c.Node)}, {Text: sizes.text(c)}, users, lastBackupCell(backups, c),
 		}}
 	})
 }
 
 // stateCell returns the state of a copy, with the progress of its operation.
-func (v *volumesView) stateCell(ctx context.Context, snap *snapshot, l *volumeList, c *api.VolumeStatus) cell {
+func (v *volumesView) stateCell(ctx context.Context, cs *clusterState, l *volumeList, c *api.VolumeStatus) cell {
 	state, why := l.badge(c)
 	if state.Tone != busy || !c.Row.Busy() {
 		return cell{State: state, Note: why}
 	}
-	s := v.operation(ctx, snap, c.Row)
+	s := v.operation(ctx, cs, c.Row)
 	why = cmp.Or(render.VolumeWaitText(s), render.VolumeStepText(s, s.Volumes[0].Operation.GetStep()))
 	return cell{State: state, Note: strings.TrimSpace(why), Bar: progressBar(render.PassBytes(s))}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// refreshEvery is the longest time between two snapshots while somebody looks at a page.
+	// refreshEvery is the longest time between two refreshes while somebody looks at a page.
 	refreshEvery = time.Second
 	// refreshAfter is the shortest time between them, when much happens. It is longer if the cluster takes long to
 	// answer.
@@ -25,15 +25,15 @@ const (
 	// historyEvery is the time between two questions about the last hour: the answers are large, and have a sample for
 	// each quarter of a minute.
 	historyEvery = 15 * time.Second
-	// idleCheck is the time between two snapshots without viewers, which end the sessions of expired logins.
+	// idleCheck is the time between two refreshes without viewers, which end the sessions of expired logins.
 	idleCheck = time.Hour
-	// responseTimeout is how long the cluster may take for a snapshot.
+	// responseTimeout is how long the cluster may take for a refresh.
 	responseTimeout = 10 * time.Second
 	// maxEvents is how many of the newest events a session keeps.
 	maxEvents = 500
 )
 
-// watcher takes snapshots of a cluster while somebody looks at it.
+// watcher fetches the state of a cluster while somebody looks at it.
 type watcher struct {
 	client clients.Cluster
 	denied func()      // is called once the cluster no longer accepts the client
@@ -43,8 +43,8 @@ type watcher struct {
 	examiner examiner
 
 	mu      sync.Mutex
-	last    *snapshot     // nil: none yet
-	changed chan struct{} // closed with the next snapshot
+	last    *clusterState // nil: none yet
+	changed chan struct{} // closed with the next state
 	viewers int
 	events  []*api.Event
 }
@@ -53,7 +53,7 @@ func newWatcher(client clients.Cluster, denied func()) *watcher {
 	return &watcher{client: client, denied: denied, examiner: examiner{client: client}, changed: make(chan struct{})}
 }
 
-// run takes snapshots until ctx ends.
+// run refreshes the state until ctx ends.
 func (w *watcher) run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -113,12 +113,12 @@ func (w *watcher) follow(ctx context.Context) {
 	}
 }
 
-// refresh takes a snapshot. If the cluster doesn't answer, the last one stays, with the reason.
+// refresh fetches the state. If the cluster doesn't answer, the last one stays, with the reason.
 func (w *watcher) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	last := w.newest()
-	var next *snapshot
+	var next *clusterState
 	err := guarded(func() (err error) {
 		next, err = w.take(ctx, last)
 		return err
@@ -129,7 +129,7 @@ func (w *watcher) refresh(ctx context.Context) {
 	}
 	if err != nil {
 		if last == nil {
-			last = &snapshot{}
+			last = &clusterState{}
 		}
 		copied := *last
 		next = &copied
@@ -143,8 +143,8 @@ func (w *watcher) refresh(ctx context.Context) {
 	w.changed = make(chan struct{})
 }
 
-func (w *watcher) take(ctx context.Context, last *snapshot) (*snapshot, error) {
-	s := &snapshot{at: time.Now()}
+func (w *watcher) take(ctx context.Context, last *clusterState) (*clusterState, error) {
+	s := &clusterState{at: time.Now()}
 	if last != nil {
 		s.networks = last.networks
 	}
@@ -212,15 +212,15 @@ func (w *watcher) look() (stop func()) {
 	}
 }
 
-// newest returns the newest snapshot, or nil if there is none yet.
-func (w *watcher) newest() *snapshot {
+// newest returns the newest state, or nil if there is none yet.
+func (w *watcher) newest() *clusterState {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.last
 }
 
-// next returns the newest snapshot once that isn't last, or nil if ctx ends before.
-func (w *watcher) next(ctx context.Context, last *snapshot) *snapshot {
+// next returns the newest state once that isn't last, or nil if ctx ends before.
+func (w *watcher) next(ctx context.Context, last *clusterState) *clusterState {
 	for {
 		w.mu.Lock()
 		now, changed := w.last, w.changed
@@ -236,13 +236,13 @@ func (w *watcher) next(ctx context.Context, last *snapshot) *snapshot {
 	}
 }
 
-// fresh returns a snapshot that was taken after this call, or nil if ctx ends before. The caller must be a viewer.
+// fresh returns a state that was fetched after this call, or nil if ctx ends before. The caller must be a viewer.
 // It also gives an examination that has just started a moment to end, so that a new page normally has its findings.
-func (w *watcher) fresh(ctx context.Context) *snapshot {
+func (w *watcher) fresh(ctx context.Context) *clusterState {
 	defer w.examiner.await(ctx)
 	start := time.Now()
 	w.news.Set()
-	var s *snapshot
+	var s *clusterState
 	for {
 		if s = w.next(ctx, s); s == nil || s.problem != "" || s.at.After(start) {
 			return s

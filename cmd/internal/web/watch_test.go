@@ -33,28 +33,28 @@ func (c *measuredCluster) GetUsage(
 	return respond(c.cluster, &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{evil: n}})
 }
 
-func TestUsageOfSnapshots(t *testing.T) {
+func TestUsageInClusterState(t *testing.T) {
 	c := &measuredCluster{cluster: newFake(1)}
 	s := newSession(t.Context(), c)
-	snap, err := s.watcher.take(t.Context(), nil)
+	cs, err := s.watcher.take(t.Context(), nil)
 	require.NoError(t, err)
 	after := func(pause time.Duration) {
-		snap.usageAt = snap.usageAt.Add(-pause)
-		snap, err = s.watcher.take(t.Context(), snap)
+		cs.usageAt = cs.usageAt.Add(-pause)
+		cs, err = s.watcher.take(t.Context(), cs)
 		require.NoError(t, err)
 	}
-	require.Equal(t, 50.0, snap.used()[evil].CPU)
+	require.Equal(t, 50.0, cs.used()[evil].CPU)
 	require.Equal(t, []string{"shop/web"}, c.histories, "not those of all tasks")
 
 	after(historyEvery)
-	require.NotNil(t, snap.before)
+	require.NotNil(t, cs.before)
 	require.Len(t, c.histories, 1)
 
 	after(time.Hour)
-	require.Nil(t, snap.before, "it would average over the time without viewers")
-	require.Equal(t, 50.0, snap.used()[evil].CPU)
+	require.Nil(t, cs.before, "it would average over the time without viewers")
+	require.Equal(t, 50.0, cs.used()[evil].CPU)
 
-	page, err := s.node(evil, nil)(t.Context(), snap)
+	page, err := s.node(evil, nil)(t.Context(), cs)
 	require.NoError(t, err)
 	require.Contains(t, page.Render(), "50% at most")
 	require.NotContains(t, page.Render(), "<b>", "only the card of the current load has values")

@@ -31,7 +31,7 @@ const previewTimeout = time.Minute
 // the page is loaded. The result stays until the next load, while the choices in the forms follow the cluster.
 func (s *session) whatIf(q url.Values) content {
 	var result *tree.Element
-	return func(ctx context.Context, snap *snapshot) (*tree.Element, error) {
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		if result == nil && isLive(ctx) {
 			result = s.previews.find(q.Encode())
 		}
@@ -47,10 +47,10 @@ func (s *session) whatIf(q url.Values) content {
 			Nodes, Stacks            []string
 			Node, Stack, Name, Value string
 		}{Node: q.Get("node"), Stack: q.Get("stack"), Name: q.Get("name"), Value: q.Get("value")}
-		for _, n := range snap.nodes.Nodes {
+		for _, n := range cs.nodes.Nodes {
 			choice.Nodes = append(choice.Nodes, n.Name)
 		}
-		for _, st := range snap.stacks {
+		for _, st := range cs.stacks {
 			choice.Stacks = append(choice.Stacks, st.Stack)
 		}
 		slices.SortFunc(choice.Nodes, cli.CompareIDs)

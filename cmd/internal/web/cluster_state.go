@@ -13,8 +13,8 @@ import (
 	"orch/engine/spec"
 )
 
-// snapshot is what pages show of a cluster at one time.
-type snapshot struct {
+// clusterState is what pages show of a cluster at one time.
+type clusterState struct {
 	at       time.Time
 	info     *api.InfoResponse
 	stacks   []*api.StackStatus
@@ -31,8 +31,8 @@ type snapshot struct {
 	problem string
 }
 
-// warning says why the snapshot may not be the current state, or returns "".
-func (s *snapshot) warning() string {
+// warning says why this may not be the current state, or returns "".
+func (s *clusterState) warning() string {
 	if s.problem != "" || s.info == nil || s.info.Leader != "" {
 		return s.problem
 	}
@@ -42,7 +42,7 @@ func (s *snapshot) warning() string {
 
 // nodeHistoryRequest returns a request for the last hour of the nodes. The API can't leave out the histories of all
 // tasks, which are large, so it selects the smallest service.
-func (s *snapshot) nodeHistoryRequest() *connect.Request[api.GetUsageRequest] {
+func (s *clusterState) nodeHistoryRequest() *connect.Request[api.GetUsageRequest] {
 	request := &api.GetUsageRequest{History: true}
 	var smallest *api.ServiceStatus
 	for _, st := range s.stacks {
@@ -56,7 +56,7 @@ func (s *snapshot) nodeHistoryRequest() *connect.Request[api.GetUsageRequest] {
 }
 
 // stack returns the status of a stack, or nil.
-func (s *snapshot) stack(name string) *api.StackStatus {
+func (s *clusterState) stack(name string) *api.StackStatus {
 	for _, st := range s.stacks {
 		if st.Stack == name {
 			return st
@@ -66,7 +66,7 @@ func (s *snapshot) stack(name string) *api.StackStatus {
 }
 
 // service returns the status of a service, or nil.
-func (s *snapshot) service(id string) *api.ServiceStatus {
+func (s *clusterState) service(id string) *api.ServiceStatus {
 	if s.services != nil {
 		return s.services[id]
 	}
@@ -80,7 +80,7 @@ func (s *snapshot) service(id string) *api.ServiceStatus {
 }
 
 // indexServices makes service fast enough to be called for each task.
-func (s *snapshot) indexServices() {
+func (s *clusterState) indexServices() {
 	s.services = map[string]*api.ServiceStatus{}
 	for _, st := range s.stacks {
 		for _, svc := range st.Services {
@@ -90,7 +90,7 @@ func (s *snapshot) indexServices() {
 }
 
 // nodeNamed returns a node, or nil.
-func (s *snapshot) nodeNamed(name string) *api.Node {
+func (s *clusterState) nodeNamed(name string) *api.Node {
 	for _, n := range s.nodes.Nodes {
 		if n.Name == name {
 			return n
@@ -100,14 +100,14 @@ func (s *snapshot) nodeNamed(name string) *api.Node {
 }
 
 // sortedNodes returns the nodes, sorted by name.
-func (s *snapshot) sortedNodes() []*api.Node {
+func (s *clusterState) sortedNodes() []*api.Node {
 	return slices.SortedFunc(slices.Values(s.nodes.Nodes), func(a, b *api.Node) int {
 		return cli.CompareIDs(a.Name, b.Name)
 	})
 }
 
 // tasksByNode returns the tasks by the id of their node. Those that have none are under "".
-func (s *snapshot) tasksByNode() map[string][]*api.Task {
+func (s *clusterState) tasksByNode() map[string][]*api.Task {
 	all := map[string][]*api.Task{}
 	for _, t := range s.tasks.Tasks {
 		all[t.NodeId] = append(all[t.NodeId], t)
@@ -116,7 +116,7 @@ func (s *snapshot) tasksByNode() map[string][]*api.Task {
 }
 
 // tasksOf returns tasks, sorted by id.
-func (s *snapshot) tasksOf(wanted func(*api.Task) bool) []*api.Task {
+func (s *clusterState) tasksOf(wanted func(*api.Task) bool) []*api.Task {
 	all := slices.DeleteFunc(slices.Clone(s.tasks.Tasks), func(t *api.Task) bool { return !wanted(t) })
 	slices.SortFunc(all, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })
 	return all
