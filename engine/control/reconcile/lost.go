@@ -13,7 +13,7 @@ import (
 // off or restarts, and its tasks still run. So a successor is started first, and
 // the task is given up only once that serves. If the node comes back earlier, the
 // task serves again and the successor is canceled. Tasks that can't run on another
-// node wait for their own, as do those that must not run twice (single.go).
+// node wait for their own, as do those that must not run twice (at_most_one.go).
 
 // away reports whether a task's node has been down, or unable to observe it, for longer than the service waits.
 func (s *service) away(t *api.Task) bool {
