@@ -70,7 +70,7 @@ var may = map[string][]string{
 
 	"engine/control": {
 		"engine/api", "engine/spec", "engine/state", "engine/control/reconcile", "engine/control/rollout",
-		"engine/control/release", "engine/control/schedule", "engine/control/loop", "engine/volume/operation",
+		"engine/control/release", "engine/schedule", "engine/control/loop", "engine/volume/operation",
 		"engine/volume/place",
 	},
 	"engine/volume/volumesnapshot": {"engine/api", "engine/spec", "engine/state"},
@@ -92,7 +92,7 @@ var may = map[string][]string{
 	"engine/control/scale/scaleloop": {
 		"engine/api", "engine/state", "engine/control/loop", "engine/control/rollout", "engine/control/scale",
 	},
-	"engine/control/schedule": {"engine/api", "engine/spec", "engine/state"},
+	"engine/schedule": {"engine/api", "engine/spec", "engine/state"},
 	"engine/control/status": {
 		"engine/api", "engine/spec", "engine/state", "engine/control/reconcile", "engine/control/rollout",
 	},
@@ -101,7 +101,7 @@ var may = map[string][]string{
 
 	"engine/volume": {"engine/api", "engine/spec", "engine/state", "engine/volume/place", "internal/spelling"},
 	"engine/volume/operation": {
-		"engine/api", "engine/spec", "engine/state", "engine/control/schedule", "internal/spelling",
+		"engine/api", "engine/spec", "engine/state", "engine/schedule", "internal/spelling",
 		"engine/volume/place",
 	},
 	"engine/volume/place": {"engine/api", "engine/api/volumeorders", "engine/spec", "engine/state"},
@@ -181,7 +181,7 @@ var may = map[string][]string{
 
 	"engine/simulate": {
 		"engine/volume/volumesnapshot", "engine/control/scale",
-		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/control/schedule",
+		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/schedule",
 		"engine/control", "engine/control/status", "engine/monitor/alert", "engine/monitor/event",
 		"engine/monitor/webhook", "engine/volume", "engine/volume/operation", "engine/api/volumeorders",
 		"engine/control/release", "engine/backup",
@@ -198,7 +198,7 @@ var may = map[string][]string{
 		"engine/security/grants",
 		"engine/image/keep", "engine/backup",
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/control/status",
-		"engine/security/ca", "engine/security/seal", "engine/control/reconcile", "engine/control/schedule",
+		"engine/security/ca", "engine/security/seal", "engine/control/reconcile", "engine/schedule",
 		"engine/membership/enroll", "engine/store/backup", "engine/membership/datadir", "engine/control/rollout",
 		"engine/simulate", "internal/spelling", "engine/certs", "engine/dispatch/tunnel", "engine/monitor/webhook",
 		"engine/control", "engine/security/access", "engine/security/login", "engine/security/sops",
@@ -387,7 +387,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/control/release":       nil,
 	"engine/control/rollout":       nil,
 	"engine/control/scale":         nil,
-	"engine/control/schedule":      nil,
+	"engine/schedule":              nil,
 	"engine/volume/volumesnapshot": nil,
 	"engine/control/status":        nil,
 	"engine/volume/place":          nil,

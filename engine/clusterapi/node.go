@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/schedule"
 	"orch/engine/membership/enroll"
+	"orch/engine/schedule"
 	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"

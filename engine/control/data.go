@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/schedule"
+	"orch/engine/schedule"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/place"

@@ -5,7 +5,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/reconcile"
-	"orch/engine/control/schedule"
+	"orch/engine/schedule"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )

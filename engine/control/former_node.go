@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/control/schedule"
+	"orch/engine/schedule"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/schedule"
+	"orch/engine/schedule"
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
 )

@@ -12,7 +12,7 @@ import (
 	"orch/engine/control/reconcile"
 	"orch/engine/control/release"
 	"orch/engine/control/rollout"
-	"orch/engine/control/schedule"
+	"orch/engine/schedule"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"

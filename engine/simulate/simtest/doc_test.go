@@ -16,7 +16,7 @@ func TestEachBehaviourIsShown(t *testing.T) {
 		t.Fatal(err)
 	}
 	tests := ""
-	patterns := []string{"*_test.go", "../../control/reconcile/*_test.go", "../../control/schedule/*_test.go"}
+	patterns := []string{"*_test.go", "../../control/reconcile/*_test.go", "../../schedule/*_test.go"}
 	for _, pattern := range patterns {
 		files, _ := filepath.Glob(pattern)
 		for _, f := range files {

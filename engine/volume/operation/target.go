@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/schedule"
+	"orch/engine/schedule"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"

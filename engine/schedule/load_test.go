@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"orch/engine/api"
-	"orch/engine/control/schedule"
+	"orch/engine/schedule"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )

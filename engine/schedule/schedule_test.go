@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"orch/engine/api"
-	"orch/engine/control/schedule"
+	"orch/engine/schedule"
 	"orch/engine/state/phrase"
 )
 

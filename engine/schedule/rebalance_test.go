@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"orch/engine/api"
-	"orch/engine/control/schedule"
+	"orch/engine/schedule"
 	"orch/engine/simulate/simtest"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
