@@ -287,11 +287,11 @@ var may = map[string][]string{
 	"agent/tunnel":            {"engine/api", "engine/api/apiconnect", "agent/task"},
 	"agent/usage":             {"engine/api", "agent/task"},
 	"agent/volume/copier":     {},
-	"agent/volume/child":      {"agent/volume/copier"},
-	"agent/backup/localcopy":  {"engine/api", "agent/backup/freeze", "agent/volume/child", "agent/volume/copier"},
+	"agent/volume/copyjob":    {"agent/volume/copier"},
+	"agent/backup/localcopy":  {"engine/api", "agent/backup/freeze", "agent/volume/copyjob", "agent/volume/copier"},
 	"agent/volume":            {"engine/api", "engine/api/volumeorders", "agent/task", "internal/atomicfile"},
 	"agent/volume/transfer": {
-		"engine/api", "agent/task", "agent/volume", "agent/volume/copier", "agent/volume/child",
+		"engine/api", "agent/task", "agent/volume", "agent/volume/copier", "agent/volume/copyjob",
 	},
 	"agent/worker": {
 		"engine/api", "agent/task", "agent/health", "agent/logs/logfilter", "agent/backup/freeze",

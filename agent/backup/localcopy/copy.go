@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"orch/agent/volume/child"
 	"orch/agent/volume/copier"
+	"orch/agent/volume/copyjob"
 )
 
 // Copy is a copy of a folder on the same host. Its methods must not be called concurrently.
@@ -82,11 +82,11 @@ func (c Copy) run(ctx context.Context, j job, ready func() error) (Stats, error)
 		}
 	}
 	j.From, j.To, j.Memory = c.From, c.To, c.Memory
-	call := child.Call{Name: arg, Kind: j.Kind, Job: j, Ready: ready}
+	call := copyjob.Call{Name: arg, Kind: j.Kind, Job: j, Ready: ready}
 	if c.Progress != nil {
 		call.Progress = func(s Stats) { c.Progress(s.Done, s.Size) }
 	}
-	stats, err := child.Run(ctx, call)
+	stats, err := copyjob.Run(ctx, call)
 	switch {
 	case isNoRoom(err) && c.store != nil:
 		err = fmt.Errorf(`%w; free some space, or back up without a snapshot: consistency = "live", or dump(...)`, err)

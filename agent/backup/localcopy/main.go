@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"os"
 
-	"orch/agent/volume/child"
 	"orch/agent/volume/copier"
+	"orch/agent/volume/copyjob"
 )
 
 // arg is the hidden first argument of a child process.
@@ -28,13 +28,13 @@ type job struct {
 }
 
 // Is reports whether a program called with args (os.Args) should run as a child process of this package.
-func Is(args []string) bool { return child.Is(args, arg) }
+func Is(args []string) bool { return copyjob.Is(args, arg) }
 
 // Main runs a child process and does not return.
 func Main() {
-	child.Main(func(j job, progress func(Stats)) (stats Stats, err error) {
+	copyjob.Main(func(j job, progress func(Stats)) (stats Stats, err error) {
 		if j.Kind == warm {
-			child.LowerPriority()
+			copyjob.LowerPriority()
 		}
 		if j.Kind != flush {
 			stats, err = j.pass(context.Background(), progress)

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"orch/agent/volume/child"
 	"orch/agent/volume/copier"
+	"orch/agent/volume/copyjob"
 	"orch/internal/bytesize"
 )
 
@@ -36,13 +36,13 @@ func (d disk) hasPlenty() bool { return d.free >= min(d.size/5, 20*maxReserve) }
 type noRoom struct{ dir, why string }
 
 func (e noRoom) Error() string        { return "the disk of " + e.dir + hasNoRoom + e.why }
-func (e noRoom) Is(target error) bool { return target == child.ErrTransient }
+func (e noRoom) Is(target error) bool { return target == copyjob.ErrTransient }
 
 const hasNoRoom = " has no room for the snapshot: "
 
 // isNoRoom reports whether a child process has failed with noRoom, and not by being killed.
 func isNoRoom(err error) bool {
-	return errors.Is(err, child.ErrTransient) && strings.Contains(err.Error(), hasNoRoom)
+	return errors.Is(err, copyjob.ErrTransient) && strings.Contains(err.Error(), hasNoRoom)
 }
 
 // perFile is the space that an entry takes besides its data: its inode, its name and the rest of its last block.

@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"orch/agent/volume/child"
+	"orch/agent/volume/copyjob"
 	"orch/engine/api"
 	"orch/internal/wake"
 )
@@ -29,9 +29,9 @@ const (
 type transient struct{ error }
 
 func (t transient) Unwrap() error        { return t.error }
-func (t transient) Is(target error) bool { return target == child.ErrTransient }
+func (t transient) Is(target error) bool { return target == copyjob.ErrTransient }
 
-func isTransient(err error) bool { return errors.Is(err, child.ErrTransient) }
+func isTransient(err error) bool { return errors.Is(err, copyjob.ErrTransient) }
 
 var errStalled = errors.New("no progress")
 

@@ -1,8 +1,8 @@
-// Package child runs a job of the copier in a child process of the agent. Killing that process is the one sure way to
+// Package copyjob runs a job of the copier in a child process of the agent. Killing that process is the one sure way to
 // stop the job's writes, and it can have a low priority without slowing down the agent.
 //
 // The process reads its job from its standard input, and writes responses to its standard output, both in JSON.
-package child
+package copyjob
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package child
+package copyjob
 
 import (
 	"encoding/json"
