@@ -9,8 +9,8 @@ import (
 	"os/exec"
 	"testing"
 
-	"orch/cmd/internal/shellwords"
 	"orch/cmd/internal/testhosts"
+	"orch/internal/shellwords"
 )
 
 // Cmd is an exec.Cmd that writes its command line, its output and its exit status to a test's log. So whichever

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/e2e"
-	"orch/cmd/internal/shellwords"
+	"orch/internal/shellwords"
 )
 
 func TestMain(m *testing.M) { os.Exit(e2e.Main(m)) }

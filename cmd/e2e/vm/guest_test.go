@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"orch/cmd/e2e"
-	"orch/cmd/internal/shellwords"
+	"orch/internal/shellwords"
 )
 
 // patience is how long a test waits for what must happen. Software emulation on a busy machine is slow.

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"orch/cmd/internal/shellwords"
 	"orch/cmd/internal/sshexec"
+	"orch/internal/shellwords"
 	"orch/internal/sizelimit"
 	"orch/internal/textfile"
 )

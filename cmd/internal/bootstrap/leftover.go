@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"orch/cmd/internal/shellwords"
+	"orch/internal/shellwords"
 )
 
 // Leftover is a cluster that `orch run` or `orch engine` started in a user's default data folder, and that nobody has

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"orch/cmd/internal/shellwords"
+	"orch/internal/shellwords"
 )
 
 // ownership says what in a host's Docker belongs to the node that is reset. Other clusters, such as those of

@@ -14,9 +14,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"orch/cmd/internal/shellwords"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
+	"orch/internal/shellwords"
 )
 
 // Restore makes Run bring back the cluster of a backup, instead of founding one.

@@ -9,9 +9,9 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/shellwords"
 	"orch/engine/api"
 	"orch/engine/control/status"
+	"orch/internal/shellwords"
 )
 
 // fetchStacks gets the stacks, and the newest release of those in which that has failed.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"orch/cmd/internal/shellwords"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/control/status"
+	"orch/internal/shellwords"
 )
 
 // StackState returns the state of a stack and the reason for it.

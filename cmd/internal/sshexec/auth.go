@@ -12,7 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
-	"orch/cmd/internal/shellwords"
+	"orch/internal/shellwords"
 )
 
 // credentials authenticate the user: ssh-agent's keys, key files, and typed

@@ -15,7 +15,7 @@ import (
 
 	"github.com/kevinburke/ssh_config"
 
-	"orch/cmd/internal/shellwords"
+	"orch/internal/shellwords"
 )
 
 // target is a destination with its settings from ssh's configuration.

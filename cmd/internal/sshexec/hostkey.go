@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	xknownhosts "golang.org/x/crypto/ssh/knownhosts"
 
-	"orch/cmd/internal/shellwords"
+	"orch/internal/shellwords"
 )
 
 // hostKeys decides which keys of hosts to accept. There is no option to accept

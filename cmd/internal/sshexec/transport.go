@@ -8,7 +8,7 @@ import (
 	"net"
 	"strings"
 
-	"orch/cmd/internal/shellwords"
+	"orch/internal/shellwords"
 )
 
 // Transport runs commands on a host, several at a time if need be.

@@ -9,10 +9,10 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/doctor"
-	"orch/cmd/internal/shellwords"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/security/grants"
+	"orch/internal/shellwords"
 )
 
 func clusterDoctor() *cobra.Command {

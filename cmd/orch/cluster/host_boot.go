@@ -9,8 +9,8 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/local"
-	"orch/cmd/internal/shellwords"
 	"orch/cmd/internal/systemd"
+	"orch/internal/shellwords"
 )
 
 // dataDir returns the data folder of the node that this host becomes. A host that gets the unit and has no data yet

@@ -17,11 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/shellwords"
 	"orch/engine/api"
 	"orch/engine/security/ca"
 	"orch/engine/security/login"
 	"orch/engine/security/login/testprovider"
+	"orch/internal/shellwords"
 )
 
 type account = testprovider.Account

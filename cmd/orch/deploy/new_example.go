@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
-	"orch/cmd/internal/shellwords"
+	"orch/internal/shellwords"
 	"orch/internal/sizelimit"
 	"orch/internal/spelling"
 	"orch/playbooks"

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"orch/cmd/internal/shellwords"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
+	"orch/internal/shellwords"
 )
 
 // givenSecrets reads the values of secrets with a source on this machine. dir is the playbook's folder. A secret whose
