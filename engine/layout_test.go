@@ -30,6 +30,7 @@ var may = map[string][]string{
 	"internal/locks":        {},
 	"internal/post":         {},
 	"internal/ratelimit":    {},
+	"internal/shellwords":   {},
 	"internal/sizelimit":    {},
 	"internal/span":         {},
 	"internal/spelling":     {},
@@ -333,7 +334,7 @@ var shared = []string{"internal/wake", "internal/timeline", "internal/post", "in
 // basic packages may be imported by all, like the standard library; impureImports has the exceptions.
 var basic = []string{
 	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span",
-	"internal/textfile",
+	"internal/shellwords", "internal/textfile",
 }
 
 // roots may import anything: nothing is above them.

@@ -3,11 +3,11 @@ package confine
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/shellwords"
 )
 
 // listedReaches is how many reaches a refusal describes.
@@ -50,18 +50,9 @@ func Describe(r *api.Reach) string {
 	return fmt.Sprintf("service %q %s", r.Service, r.What)
 }
 
+// allowCommand quotes its words, because an admin pastes them and they come from a playbook that isn't trusted.
 func allowCommand(holder, grant string) string {
-	return fmt.Sprintf("`orch operator allow %s %s`", shellWord(holder), shellWord(grant))
-}
-
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// shellWord quotes a word for a shell. An admin pastes it, and it comes from a playbook that they don't trust.
-func shellWord(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return fmt.Sprintf("`orch operator allow %s %s`", shellwords.Quote(holder), shellwords.Quote(grant))
 }
 
 // Among returns the grants with which an operator's stacks may use one another.

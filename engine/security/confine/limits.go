@@ -11,6 +11,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/internal/bytesize"
+	"orch/internal/shellwords"
 )
 
 // Usage is what the holder of an allowance has deployed.
@@ -61,7 +62,8 @@ func CheckLimits(a *api.Allowance, u Usage, next *api.StackSpec) error {
 }
 
 func raise(a *api.Allowance, flag, value string) string {
-	return fmt.Sprintf("ask an admin for `orch operator limit %s %s %s`", shellWord(a.Holder), flag, shellWord(value))
+	return fmt.Sprintf("ask an admin for `orch operator limit %s %s %s`",
+		shellwords.Quote(a.Holder), flag, shellwords.Quote(value))
 }
 
 // allowsHost reports whether a route's host name matches one of patterns. Only a pattern that starts with * allows a

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"orch/internal/shellwords"
 	"orch/playbooks/compose"
 )
 
@@ -136,12 +137,5 @@ func (s *Stack) secrets() (all []Secret) {
 	return all
 }
 
-var safe = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
-
-// quote returns a word as a shell reads it: names and paths in a Swarm may have any character.
-func quote(s string) string {
-	if safe.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
+// quote is needed for every name and path, because those in a Swarm may have any character.
+var quote = shellwords.Quote
