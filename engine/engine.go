@@ -297,8 +297,8 @@ func (e *Engine) Close() error {
 	return err
 }
 
-// Snapshot writes a snapshot of the state and shortens the log now. The engine also does so by itself.
-func (e *Engine) Snapshot() error { return e.store.Snapshot() }
+// RaftSnapshot writes a Raft snapshot and shortens the log now. The engine also does so by itself.
+func (e *Engine) RaftSnapshot() error { return e.store.Snapshot() }
 
 // View returns the state as far as this engine has applied the log.
 func (e *Engine) View() state.View { return e.store.View() }

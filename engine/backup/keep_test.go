@@ -29,7 +29,7 @@ func TestLostBackupsAreNeverPruned(t *testing.T) {
 	w.pass(0)
 	require.Len(t, backup.Usable(w.view(), data), 1)
 	w.pass(50 * time.Hour)
-	_, isThere := w.Snapshot(id)
+	_, isThere := w.ResticSnapshot(id)
 	require.True(t, isThere)
 }
 

@@ -48,7 +48,7 @@ func TestLeaderKilledAtEveryStep(t *testing.T) {
 			require.Equal(t, api.OutcomeSucceeded, run.Outcome, "killed after entry %d: %v", killAt, run)
 		}
 		for _, b := range backup.Usable(w.view(), data) {
-			_, isThere := w.Snapshot(b.Id)
+			_, isThere := w.ResticSnapshot(b.Id)
 			require.True(t, isThere)
 		}
 		over, failure := backup.Recorded(w.view(), st.Runs[0])

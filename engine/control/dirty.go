@@ -125,7 +125,7 @@ func (d *dirty) changed(v state.View, changes []state.Change) {
 			if row == nil {
 				row = delta.Before
 			}
-			d.snapshots(v, delta)
+			d.volumeSnapshots(v, delta)
 			switch r := row.(type) {
 			case *api.Task:
 				d.services[r.ServiceId] = true

@@ -6,13 +6,14 @@ import (
 	"orch/engine/state"
 )
 
-// snapshots marks all services of a stack if a change concerns its snapshots: any of them may wait for one, or for data
-// to go back.
-func (d *dirty) snapshots(v state.View, delta state.Delta) {
+// volumeSnapshots marks all services of a stack if a change concerns its snapshots: any of them may wait for one, or
+// for data to go back.
+func (d *dirty) volumeSnapshots(v state.View, delta state.Delta) {
 	stack := ""
 	switch r := delta.After.(type) {
 	case *api.Volume:
-		if was, _ := delta.Before.(*api.Volume); state.SnapshotOf(r) != nil || state.SnapshotOf(was) != nil {
+		was, _ := delta.Before.(*api.Volume)
+		if state.VolumeSnapshotOf(r) != nil || state.VolumeSnapshotOf(was) != nil {
 			stack = r.Stack()
 		}
 	case *api.BackupRun:
@@ -29,7 +30,7 @@ func (d *dirty) snapshots(v state.View, delta state.Delta) {
 			stack, _ = spec.SplitServiceID(r.ServiceId)
 		}
 	case *api.Release:
-		if len(v.SnapshotsOf(r.Stack)) > 0 || state.TakesDataBack(r) {
+		if len(v.VolumeSnapshotsOf(r.Stack)) > 0 || state.TakesDataBack(r) {
 			stack = r.Stack
 		}
 	}

@@ -129,12 +129,12 @@ func TestStepsOfALargeRelease(t *testing.T) {
 // A snapshot of many chunks, with a row that is larger than one, is restored as it was written.
 func TestRestoreLargeSnapshot(t *testing.T) {
 	var want, got bytes.Buffer
-	require.NoError(t, crowded(t, 5, 3000, 1).State.View().WriteSnapshot(&want))
+	require.NoError(t, crowded(t, 5, 3000, 1).State.View().WriteRaftSnapshot(&want))
 	require.Greater(t, want.Len(), 1<<20)
 	s := state.New()
 	require.NoError(t, s.Restore(bytes.NewReader(want.Bytes())))
 	require.Greater(t, proto.Size(s.View().Release("app", 1)), 128<<10)
-	require.NoError(t, s.View().WriteSnapshot(&got))
+	require.NoError(t, s.View().WriteRaftSnapshot(&got))
 	require.True(t, bytes.Equal(want.Bytes(), got.Bytes()))
 	require.Equal(t, 1, s.View().Declared("app/s1999"))
 	require.Error(t, state.New().Restore(bytes.NewReader(want.Bytes()[:want.Len()/2])))
@@ -143,7 +143,7 @@ func TestRestoreLargeSnapshot(t *testing.T) {
 // BenchmarkRestore reads the snapshot of 100,000 tasks, as an engine does when it starts.
 func BenchmarkRestore(b *testing.B) {
 	var snapshot bytes.Buffer
-	require.NoError(b, crowded(b, 100, 10_000, 10).State.View().WriteSnapshot(&snapshot))
+	require.NoError(b, crowded(b, 100, 10_000, 10).State.View().WriteRaftSnapshot(&snapshot))
 	for b.Loop() {
 		require.NoError(b, state.New().Restore(bytes.NewReader(snapshot.Bytes())))
 	}

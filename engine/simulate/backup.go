@@ -39,8 +39,8 @@ func (w *World) TargetFault(name, message string) { set(&w.targets.faults, name,
 // Damage makes a backup unreadable.
 func (w *World) Damage(id string) { set(&w.targets.damaged, id, true) }
 
-// Snapshot returns the content of a backup, and whether its target has it.
-func (w *World) Snapshot(id string) (content []Write, ok bool) {
+// ResticSnapshot returns the content of a backup, and whether its target has it.
+func (w *World) ResticSnapshot(id string) (content []Write, ok bool) {
 	content, ok = w.targets.snapshots[id]
 	return content, ok
 }

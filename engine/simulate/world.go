@@ -129,7 +129,7 @@ func (w *World) Propose(c *api.Command) (state.Result, error) {
 // snapshot.
 func (w *World) KillLeader() error {
 	var snapshot bytes.Buffer
-	if err := w.State.View().WriteSnapshot(&snapshot); err != nil {
+	if err := w.State.View().WriteRaftSnapshot(&snapshot); err != nil {
 		return err
 	}
 	for _, a := range w.agents {

@@ -16,7 +16,7 @@ import (
 	"orch/engine/state/rows"
 )
 
-// A snapshot consists of eight bytes of magic, a length-delimited SnapshotHeader, length-delimited
+// A Raft snapshot consists of eight bytes of magic, a length-delimited SnapshotHeader, length-delimited
 // Records, an empty Record, and the CRC-32C of all bytes before it, big-endian.
 const (
 	snapshotMagic = "orchsnap"
@@ -28,8 +28,8 @@ var marshal = protodelim.MarshalOptions{MarshalOptions: proto.MarshalOptions{Det
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// WriteSnapshot writes all rows of the view as a snapshot.
-func (v View) WriteSnapshot(to io.Writer) error {
+// WriteRaftSnapshot writes all rows of the view as a snapshot.
+func (v View) WriteRaftSnapshot(to io.Writer) error {
 	sum := crc32.New(castagnoli)
 	out := bufio.NewWriterSize(io.MultiWriter(to, sum), 64<<10)
 	if _, err := out.WriteString(snapshotMagic); err != nil {
@@ -58,7 +58,7 @@ func (v View) WriteSnapshot(to io.Writer) error {
 
 // Restore replaces all rows by those of a snapshot. After an error the state is unchanged.
 func (s *State) Restore(from io.Reader) error {
-	in := &snapshotReader{r: bufio.NewReaderSize(from, 64<<10)}
+	in := &raftSnapshotReader{r: bufio.NewReaderSize(from, 64<<10)}
 	magic := make([]byte, len(snapshotMagic))
 	if _, err := io.ReadFull(in.r, magic); err != nil || string(magic) != snapshotMagic {
 		return errors.New("not an orch snapshot")
@@ -90,8 +90,8 @@ func (s *State) Restore(from io.Reader) error {
 	return nil
 }
 
-// snapshotReader reads the records of a snapshot.
-type snapshotReader struct {
+// raftSnapshotReader reads the records of a snapshot.
+type raftSnapshotReader struct {
 	r     *bufio.Reader
 	sum   uint32 // of the chunks so far, and of all before them
 	ended bool   // the empty record was read
@@ -101,7 +101,7 @@ type snapshotReader struct {
 const chunkSize = 128 << 10
 
 // chunk appends whole records to buf, which is empty.
-func (s *snapshotReader) chunk(buf []byte) (_ []byte, err error) {
+func (s *raftSnapshotReader) chunk(buf []byte) (_ []byte, err error) {
 	for !s.ended && len(buf) < chunkSize {
 		before := len(buf)
 		if buf, err = s.record(buf); err != nil {
@@ -115,7 +115,7 @@ func (s *snapshotReader) chunk(buf []byte) (_ []byte, err error) {
 
 // record appends a message and its length to buf. A corrupt length takes no more memory than there are bytes left to
 // read.
-func (s *snapshotReader) record(buf []byte) ([]byte, error) {
+func (s *raftSnapshotReader) record(buf []byte) ([]byte, error) {
 	size, err := binary.ReadUvarint(s.r)
 	if err != nil {
 		return nil, noEOF(err)
@@ -135,7 +135,7 @@ func (s *snapshotReader) record(buf []byte) ([]byte, error) {
 	return buf, nil
 }
 
-// newDecoder is that of a rows.Source whose chunks are those of a snapshotReader.
+// newDecoder is that of a rows.Source whose chunks are those of a raftSnapshotReader.
 func newDecoder() func([]byte, func(*rows.Table, any)) error {
 	shared := interner{}
 	return func(chunk []byte, add func(*rows.Table, any)) error {

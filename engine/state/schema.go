@@ -61,7 +61,7 @@ var (
 	volumesByNode      = rows.NewIndex(schema, volumeTable, nodesOfVolume)
 	volumesByPlace     = rows.NewIndex(schema, volumeTable, one(placeOfVolume))
 	volumesByMovedSlot = rows.NewIndex(schema, volumeTable, movedSlots)
-	snapshotVolumes    = rows.NewIndex(schema, volumeTable, keysOfSnapshot)
+	snapshotVolumes    = rows.NewIndex(schema, volumeTable, keysOfVolumeSnapshot)
 	backupRunsByNode   = rows.NewIndex(schema, backupRunTable, nodeOfOpenRun)
 	tasksByAddress     = rows.NewIndex(schema, taskTable, addressesOf)
 

@@ -16,7 +16,7 @@ import (
 
 func snapshot(t interface{ Fatal(...any) }, s *state.State) []byte {
 	var b bytes.Buffer
-	if err := s.View().WriteSnapshot(&b); err != nil {
+	if err := s.View().WriteRaftSnapshot(&b); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()

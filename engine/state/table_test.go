@@ -18,7 +18,7 @@ import (
 	"orch/engine/state"
 )
 
-// snapshotOf returns a snapshot of encoded records, without the help of WriteSnapshot.
+// snapshotOf returns a snapshot of encoded records, without the help of WriteRaftSnapshot.
 func snapshotOf(t testing.TB, format state.Format, records ...[]byte) []byte {
 	out := protowire.AppendBytes([]byte("orchsnap"), encode(t, &api.SnapshotHeader{Format: uint32(format)}))
 	for _, r := range append(records, nil) {

@@ -10,28 +10,28 @@ import (
 // What Apply records about the snapshots of rollouts (package engine/volume/volumesnapshot). Tasks are forgotten, and a
 // loop may miss their states, so the evidence against a restore is noted in the entry that brings it.
 
-// SnapshotOf returns what a row is a snapshot of, or nil if it isn't one.
-func SnapshotOf(row *api.Volume) *api.ReleaseSnapshot { return row.GetTrash().GetSnapshot() }
+// VolumeSnapshotOf returns what a row is a snapshot of, or nil if it isn't one.
+func VolumeSnapshotOf(row *api.Volume) *api.ReleaseSnapshot { return row.GetTrash().GetSnapshot() }
 
 // IsIncomplete reports whether a row is a snapshot that must not be used, as it isn't filled.
 func IsIncomplete(row *api.Volume) bool {
-	s := SnapshotOf(row)
+	s := VolumeSnapshotOf(row)
 	return s != nil && s.TakenAt == nil
 }
 
-// Snapshots returns the snapshots of all stacks, without those that are being purged.
-func (v View) Snapshots() []*api.Volume { return find[*api.Volume](v, snapshotVolumes, marked) }
+// VolumeSnapshots returns the snapshots of all stacks, without those that are being purged.
+func (v View) VolumeSnapshots() []*api.Volume { return find[*api.Volume](v, snapshotVolumes, marked) }
 
-// SnapshotsOf is like Snapshots for one stack.
-func (v View) SnapshotsOf(stack string) []*api.Volume {
+// VolumeSnapshotsOf is like Snapshots for one stack.
+func (v View) VolumeSnapshotsOf(stack string) []*api.Volume {
 	return find[*api.Volume](v, snapshotVolumes, ofStack+stack)
 }
 
 // The keys of snapshotVolumes, besides marked. The name of a stack or the id of a node follows.
 const ofStack, unservedOn = "stack:", "unserved-on:"
 
-func keysOfSnapshot(row *api.Volume) []string {
-	switch s := SnapshotOf(row); {
+func keysOfVolumeSnapshot(row *api.Volume) []string {
+	switch s := VolumeSnapshotOf(row); {
 	case s == nil || row.Trash.Purge:
 		return nil
 	case s.ServedAt != nil:

@@ -58,7 +58,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 type snapshot struct{ view state.View }
 
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	if err := s.view.WriteSnapshot(sink); err != nil {
+	if err := s.view.WriteRaftSnapshot(sink); err != nil {
 		sink.Cancel()
 		return err
 	}

@@ -273,4 +273,4 @@ func (s *Store) Snapshot() error {
 }
 
 // Backup writes the state to w, in the format of snapshots.
-func (s *Store) Backup(w io.Writer) error { return s.View().WriteSnapshot(w) }
+func (s *Store) Backup(w io.Writer) error { return s.View().WriteRaftSnapshot(w) }

@@ -21,7 +21,7 @@ func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*ap
 	if err != nil {
 		return nil, err
 	}
-	if s := state.SnapshotOf(rows[0]); s.GetTakenAt() != nil && r.Generation == nil {
+	if s := state.VolumeSnapshotOf(rows[0]); s.GetTakenAt() != nil && r.Generation == nil {
 		return nil, refuse(state.NotFound, "volume %q has only a snapshot from before release %d in the trash: "+
 			"`orch stack rollback %s --data` takes code and data back, and `--generation %d` only the data",
 			r.Volume, s.Release, rows[0].Stack(), rows[0].Generation)

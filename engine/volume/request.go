@@ -109,7 +109,7 @@ func findTrashed(v state.View, r *api.VolumeRequest, fits func(*api.Volume) bool
 		return nil, refuse(state.NotFound, "volume %q on node %q is not in the trash; `orch volume rm %[1]s` puts it "+
 			"there, and `orch volume ls --trash` lists what is", r.Volume, found[0].NodeName)
 	}
-	isNoSnapshot := func(c *api.Volume) bool { return state.SnapshotOf(c) == nil }
+	isNoSnapshot := func(c *api.Volume) bool { return state.VolumeSnapshotOf(c) == nil }
 	for _, prefer := range []func(*api.Volume) bool{fits, isNoSnapshot} {
 		if preferred := filter(trashed, prefer); len(preferred) > 0 {
 			trashed = preferred

@@ -106,7 +106,7 @@ func (c *Child) Released(stack string, done *bool) error {
 }
 
 // Snapshot writes a snapshot.
-func (c *Child) Snapshot(bool, *bool) error { return c.engine.Snapshot() }
+func (c *Child) Snapshot(bool, *bool) error { return c.engine.RaftSnapshot() }
 
 // Tasks returns the number of tasks in the state, also those that have ended.
 func (c *Child) Tasks(_ bool, n *int) error {

@@ -115,7 +115,7 @@ func (f *fixture) storedRows(t *testing.T, folder string) []*api.Record {
 
 func rowsOf(t *testing.T, v state.View) []*api.Record {
 	var snapshot bytes.Buffer
-	require.NoError(t, v.WriteSnapshot(&snapshot))
+	require.NoError(t, v.WriteRaftSnapshot(&snapshot))
 	_, rows := parseSnapshot(t, snapshot.Bytes())
 	return rows
 }

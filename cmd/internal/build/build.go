@@ -107,11 +107,11 @@ type job struct {
 	store       Store
 	stack, name string
 
-	source   string                // as in api.Image; empty for a command, whose inputs are unknown
-	inputs   *inputs               // of a build with a context
-	snapshot snapshot              // of inputs, before the build
-	imageID  string                // in Docker, of a build that names an image
-	archive  *imagearchive.Archive // the latest one, which may serve further platforms; nil: none
+	source  string                // as in api.Image; empty for a command, whose inputs are unknown
+	inputs  *inputs               // of a build with a context
+	stamp   stamp                 // of inputs, before the build
+	imageID string                // in Docker, of a build that names an image
+	archive *imagearchive.Archive // the latest one, which may serve further platforms; nil: none
 }
 
 // identify finds the source of the build.
@@ -126,8 +126,8 @@ func (j *job) identify(ctx context.Context) (err error) {
 		j.source = dockerSource(j.imageID)
 	default:
 		if j.inputs, err = locate(j.Dir, b); err == nil {
-			j.snapshot, err = j.inputs.scan(ctx)
-			j.source = j.snapshot.source
+			j.stamp, err = j.inputs.scan(ctx)
+			j.source = j.stamp.source
 		}
 	}
 	return err
@@ -197,7 +197,7 @@ func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 	defer release()
 	sources := []string{dockerSource(id)}
 	// A scan that fails has met a change as well, such as a file that was just removed.
-	if after, err := j.inputs.scan(ctx); err == nil && after == j.snapshot {
+	if after, err := j.inputs.scan(ctx); err == nil && after == j.stamp {
 		sources = append(sources, j.source)
 	} else if ctx.Err() == nil {
 		fmt.Fprintf(j.Log, "The files of %s changed during the build, so the next run builds it again.\n", j.name)

@@ -14,8 +14,8 @@ import (
 	"slices"
 )
 
-// A snapshot identifies the inputs of a build at one moment.
-type snapshot struct {
+// A stamp identifies the inputs of a build at one moment.
+type stamp struct {
 	// source is the hash of all that decides the image: the Dockerfile, the target, the arguments, the ids of secrets,
 	// the ignore rules, and the paths, contents, link targets and executable bits in the context. Times, owners and
 	// other permissions are left out, so that every clone has the same one. Changing its format rebuilds every image.
@@ -25,10 +25,10 @@ type snapshot struct {
 }
 
 // scan reads the inputs.
-func (in *inputs) scan(ctx context.Context) (snapshot, error) {
+func (in *inputs) scan(ctx context.Context) (stamp, error) {
 	rules, err := in.filters()
 	if err != nil {
-		return snapshot{}, err
+		return stamp{}, err
 	}
 	s := &scanner{root: in.context, source: sha256.New(), times: sha256.New(), buffer: make([]byte, 64<<10)}
 	s.add("target", in.spec.Target)
@@ -46,15 +46,15 @@ func (in *inputs) scan(ctx context.Context) (snapshot, error) {
 	}
 	content, _, err := s.read(in.dockerfile)
 	if err != nil {
-		return snapshot{}, err
+		return stamp{}, err
 	}
 	s.add("dockerfile", content)
 	if err := s.addFolder(ctx, ".", false, rules); errors.Is(err, fs.ErrPermission) {
-		return snapshot{}, fmt.Errorf("%w; if the image doesn't need it, add it to %s", err, in.ignoreFiles()[0])
+		return stamp{}, fmt.Errorf("%w; if the image doesn't need it, add it to %s", err, in.ignoreFiles()[0])
 	} else if err != nil {
-		return snapshot{}, err
+		return stamp{}, err
 	}
-	return snapshot{source: fmt.Sprintf("context:%x", s.source.Sum(nil)), times: string(s.times.Sum(nil))}, nil
+	return stamp{source: fmt.Sprintf("context:%x", s.source.Sum(nil)), times: string(s.times.Sum(nil))}, nil
 }
 
 type scanner struct {

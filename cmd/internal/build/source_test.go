@@ -45,7 +45,7 @@ func (files tree) write(t require.TestingT, dir string) string {
 	return dir
 }
 
-func scan(t *testing.T, dir string, b *api.BuildSpec) snapshot {
+func scan(t *testing.T, dir string, b *api.BuildSpec) stamp {
 	t.Helper()
 	in, err := locate(dir, b)
 	require.NoError(t, err)

@@ -16,7 +16,7 @@ import (
 func tickets(t *testing.T, m *memory, key seal.Key) (all []string) {
 	t.Helper()
 	var snapshot bytes.Buffer
-	if err := m.View().WriteSnapshot(&snapshot); err != nil {
+	if err := m.View().WriteRaftSnapshot(&snapshot); err != nil {
 		t.Fatal(err)
 	}
 	for _, sealed := range m.View().TicketKeys().GetKeys() {

@@ -46,7 +46,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	for _, svc := range d.Release.Spec.Services {
 		d.keepRunning(v, number, svc)
 	}
-	if len(v.SnapshotsOf(stack)) > 0 {
+	if len(v.VolumeSnapshotsOf(stack)) > 0 {
 		d.Snapshots, _ = snapshotsFor(v, r) // only usable ones are worth a mention
 	}
 	if _, err := b.complete(ctx, d); err != nil {

@@ -137,7 +137,7 @@ func (s *service) mayRelease(slot *api.Slot, t *api.Task) bool {
 		s.explainOnce(t, s.awaitCommit(row))
 		return false
 	}
-	if wait := s.awaitsSnapshot(t); wait != nil {
+	if wait := s.awaitsVolumeSnapshot(t); wait != nil {
 		if t.NodeId != "" {
 			s.explainOnce(t, wait)
 		}

@@ -137,7 +137,7 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 	if row := s.view.MovedRow(slot.Id); s.halts(row) {
 		return s.awaitCommit(row)
 	}
-	if wait := s.awaitsSnapshot(t); wait != nil && !t.Hold { // one on hold is prepared meanwhile
+	if wait := s.awaitsVolumeSnapshot(t); wait != nil && !t.Hold { // one on hold is prepared meanwhile
 		return wait
 	}
 	if turn := s.awaitsTurn(); turn != nil && t.Attempt == 1 {

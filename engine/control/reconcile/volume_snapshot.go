@@ -12,8 +12,8 @@ import (
 // The part of tasks in the snapshots of rollouts: none of the new version starts before them, and none writes while the
 // data goes back.
 
-// awaitsSnapshot returns why a task may not start yet because of a snapshot, or nil.
-func (s *service) awaitsSnapshot(t *api.Task) *api.Wait {
+// awaitsVolumeSnapshot returns why a task may not start yet because of a snapshot, or nil.
+func (s *service) awaitsVolumeSnapshot(t *api.Task) *api.Wait {
 	why := volumesnapshot.HoldsTask(s.view, s.svc, t)
 	if why == nil && s.takesDataBack() {
 		why = s.awaitsOutgoing()

@@ -45,7 +45,7 @@ func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.Ro
 		s.expire()
 		return s.out, time.Time{}
 	}
-	if s.loseSnapshot() {
+	if s.loseVolumeSnapshot() {
 		return s.out, time.Time{}
 	}
 	if open := s.open(); open != nil {

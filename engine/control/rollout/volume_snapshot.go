@@ -6,9 +6,9 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
-// loseSnapshot fails a rollout that can't have its snapshot, and reports whether it did. That may turn out after its
-// op, in the last pass. No strategy is asked, as it might go on without.
-func (s *step) loseSnapshot() bool {
+// loseVolumeSnapshot fails a rollout that can't have its snapshot, and reports whether it did. That may turn out after
+// its op, in the last pass. No strategy is asked, as it might go on without.
+func (s *step) loseVolumeSnapshot() bool {
 	if len(s.r.Journal) < 2 {
 		return false // the op comes first, so that the journal shows what has failed
 	}

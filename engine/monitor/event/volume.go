@@ -48,10 +48,10 @@ func volumeEvents(before, after *api.Volume) (all []*api.Event) {
 func rowChange(before, after *api.Volume) (kind, message string) {
 	id, node := after.Id, after.NodeName
 	switch {
-	case state.IsIncomplete(before) && state.SnapshotOf(after).GetTakenAt() != nil:
+	case state.IsIncomplete(before) && state.VolumeSnapshotOf(after).GetTakenAt() != nil:
 		return "snapshot_taken", fmt.Sprintf("on %s, before release %d", node, after.Trash.Snapshot.Release)
-	case state.SnapshotOf(after) != nil:
-	case state.SnapshotOf(before) != nil && !after.InTrash():
+	case state.VolumeSnapshotOf(after) != nil:
+	case state.VolumeSnapshotOf(before) != nil && !after.InTrash():
 		return "snapshot_restored", fmt.Sprintf("its data on %s is as before release %d", node,
 			before.Trash.Snapshot.Release)
 	case state.IsAbandoned(after) && !state.IsAbandoned(before):

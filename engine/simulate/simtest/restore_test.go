@@ -111,7 +111,7 @@ func (r *trial) checkRestored() bool {
 		}
 		return false
 	}
-	saved, _ := r.Snapshot(backup.Usable(r.State.View(), row.Id)[0].Id)
+	saved, _ := r.ResticSnapshot(backup.Usable(r.State.View(), row.Id)[0].Id)
 	isOld := func(w simulate.Write) bool { return strings.HasSuffix(w.By, "#1") }
 	if n := len(saved); n == 0 || len(writes) <= n || !slices.Equal(writes[:n], saved) ||
 		slices.ContainsFunc(writes[n:], isOld) {
@@ -181,7 +181,7 @@ func TestStopForBackupSurvivesAnyFault(t *testing.T) {
 			r.check(errors.New("the backup has failed, or has made a generation"))
 		}
 		for _, b := range backups {
-			saved, _ := r.Snapshot(b.Id)
+			saved, _ := r.ResticSnapshot(b.Id)
 			continues := func(later simulate.Write) bool {
 				return slices.ContainsFunc(saved, func(w simulate.Write) bool { return w.By == later.By })
 			}

@@ -62,7 +62,8 @@ func (r *trial) committed(_ state.View, deltas []state.Delta) error {
 	rewinds := false
 	for _, d := range deltas {
 		before, _ := d.Before.(*api.Volume)
-		if after, _ := d.After.(*api.Volume); state.SnapshotOf(before) != nil && after != nil && !after.InTrash() &&
+		after, _ := d.After.(*api.Volume)
+		if state.VolumeSnapshotOf(before) != nil && after != nil && !after.InTrash() &&
 			!r.asking {
 			r.oracle.rewound(before)
 			rewinds = true

@@ -191,7 +191,7 @@ func TestRestoredStatesTrustNoSnapshot(t *testing.T) {
 		if !r.run(time.Minute, at) {
 			return
 		}
-		snaps := r.State.View().Snapshots()
+		snaps := r.State.View().VolumeSnapshots()
 		for _, c := range volume.Restored(r.State.View(), r.Now) {
 			_, err := r.Propose(c)
 			r.check(err)

@@ -31,7 +31,7 @@ func Write(w io.Writer, v state.View, key seal.Key, version string) error {
 	if err := json.NewEncoder(w).Encode(h); err != nil {
 		return err
 	}
-	return v.WriteSnapshot(w)
+	return v.WriteRaftSnapshot(w)
 }
 
 // Read reads a backup and checks that it is complete.

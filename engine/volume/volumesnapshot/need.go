@@ -163,7 +163,7 @@ func hasStartedOn(v state.View, r *api.Rollout, row *api.Volume) bool {
 
 // of returns a rollout's snapshot of a row, which may be incomplete, or nil. The rollouts of a release share theirs.
 func of(v state.View, r *api.Rollout, row *api.Volume) *api.Volume {
-	for _, c := range v.SnapshotsOf(row.Stack()) {
+	for _, c := range v.VolumeSnapshotsOf(row.Stack()) {
 		s := c.Trash.Snapshot
 		// Numbers of releases and rollouts are used again after a removal.
 		its := (s.Release == r.Release || s.Rollout == r.Id) && !c.CreatedAt.AsTime().Before(r.CreatedAt.AsTime())
@@ -174,7 +174,7 @@ func of(v state.View, r *api.Rollout, row *api.Volume) *api.Volume {
 	return nil
 }
 
-func isComplete(snap *api.Volume) bool { return state.SnapshotOf(snap).GetTakenAt() != nil }
+func isComplete(snap *api.Volume) bool { return state.VolumeSnapshotOf(snap).GetTakenAt() != nil }
 
 // failure returns why a need for a row's snapshot can't be met, or nil.
 func (n need) failure(v state.View, row *api.Volume) *api.Phrase {
@@ -218,7 +218,7 @@ func Pending(v state.View, r *api.Rollout) *api.Phrase {
 	n := needOf(v, r)
 	for _, row := range n.rows {
 		snap := of(v, r, row)
-		s := state.SnapshotOf(snap)
+		s := state.VolumeSnapshotOf(snap)
 		step := v.BackupRun(row.Id, s.GetRun()).GetStep()
 		isCopied := n.stops && s.GetRollout() == r.Id && (step == api.BackupStop || step == api.BackupLastPass)
 		if !isComplete(snap) && !isCopied {

@@ -40,7 +40,7 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 		}
 	}
 	var stacks []string
-	for _, snap := range v.Snapshots() {
+	for _, snap := range v.VolumeSnapshots() {
 		if stacks = append(stacks, snap.Stack()); state.IsIncomplete(snap) {
 			l.advance(snap)
 		}
@@ -52,7 +52,7 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 	}
 	for _, run := range v.OpenBackupRuns() {
 		snap := v.Volume(run.IntoKey)
-		if run.Kind == api.RunSnapshot && (state.SnapshotOf(snap).GetRun() != run.Id || snap.Trash.Purge) {
+		if run.Kind == api.RunSnapshot && (state.VolumeSnapshotOf(snap).GetRun() != run.Id || snap.Trash.Purge) {
 			l.commit(l.ended(run, api.OutcomeFailed, phrase.SnapshotPurged))
 		}
 	}

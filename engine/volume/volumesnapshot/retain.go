@@ -17,7 +17,7 @@ const maxSnapshots = 3
 // stack of that name are left out: their numbers mean other releases.
 func Complete(v state.View, stack string) []*api.Volume {
 	st := v.Stack(stack)
-	return slices.DeleteFunc(v.SnapshotsOf(stack), func(snap *api.Volume) bool {
+	return slices.DeleteFunc(v.VolumeSnapshotsOf(stack), func(snap *api.Volume) bool {
 		return !isComplete(snap) || st == nil || snap.CreatedAt.AsTime().Before(v.NumberedSince(st))
 	})
 }
@@ -47,7 +47,7 @@ func undecided(v state.View, snap *api.Volume) *api.Release {
 func (l *loop) retain(stack string) {
 	type copyOn struct{ id, node string }
 	newer := map[copyOn]int{}
-	for _, snap := range slices.Backward(l.view.SnapshotsOf(stack)) {
+	for _, snap := range slices.Backward(l.view.VolumeSnapshotsOf(stack)) {
 		if !isComplete(snap) || snap.Restored { // the state may have forgotten that it has become the volume's data
 			continue
 		}

@@ -16,7 +16,7 @@ import (
 // Rewinding returns the snapshots that an automatic rollback is taking a stack's data back to. Until they have become
 // the data, no task may write to their volumes, and the rollback doesn't end.
 func Rewinding(v state.View, stack string) (due []*api.Volume) {
-	if len(v.SnapshotsOf(stack)) == 0 {
+	if len(v.VolumeSnapshotsOf(stack)) == 0 {
 		return nil
 	}
 	all := Complete(v, stack)
