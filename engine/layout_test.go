@@ -195,7 +195,7 @@ var may = map[string][]string{
 	"engine/clusterapi": {
 		"engine/backup/target",
 		"engine/security/registry", "engine/security/confine",
-		"engine/clusterapi/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
+		"engine/control/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
 		"engine/security/grants",
 		"engine/image/keep", "engine/backup",
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/control/status",
@@ -212,7 +212,7 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/simulate",
 		"engine/security/seal", "engine/security/sops", "engine/volume/place", "internal/spelling",
 	},
-	"engine/clusterapi/rotate": {
+	"engine/control/rotate": {
 		"engine/api", "engine/state", "engine/clusterapi/draft", "engine/control/status", "engine/security/seal",
 	},
 	"engine/clusterapi/leaderproxy": {
@@ -398,7 +398,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/backup":                nil,
 	"engine/image/keep":            nil,
 	"engine/certs":                 nil,
-	"engine/clusterapi/rotate":     {"context"}, // package draft takes one
+	"engine/control/rotate":        {"context"}, // package draft takes one
 	"engine/membership/quorum":     nil,
 	"engine/spec/hours":            nil,
 	"engine/spec/cron":             nil,

@@ -12,7 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
-	"orch/engine/clusterapi/rotate"
+	"orch/engine/control/rotate"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
 	"orch/engine/state"
