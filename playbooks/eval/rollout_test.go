@@ -112,6 +112,15 @@ stack('s', services = [service('w', image = 'x', update = rollout(after = [j]))]
 	}
 }
 
+// includeLibrary bundles a module without evaluating it, so it would miss the modules that this one loads.
+func TestLibraryLoadsNothing(t *testing.T) {
+	for id, text := range LibraryFiles() {
+		if strings.Contains("\n"+string(text), "\nload(") {
+			t.Errorf("%s loads another module", id)
+		}
+	}
+}
+
 func TestBundlesHoldTheirStrategies(t *testing.T) {
 	dir := t.TempDir()
 	holds := func(text string) bool {

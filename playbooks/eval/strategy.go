@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"orch/builtins"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/spec"
 )
 
 // Limits of one call of a strategy.
@@ -127,12 +127,12 @@ func strategyOf(p *api.RolloutPolicy) string {
 // strategy of the library, only the library remains, so that one evaluation serves
 // all bundles that have it.
 func narrow(q rollout.Question, id string) rollout.Question {
-	if !strings.HasPrefix(id, "@orch//") {
+	if !spec.IsLibrary(id) {
 		return q
 	}
 	files := map[string][]byte{}
 	for _, f := range q.Bundle.GetFiles() {
-		if strings.HasPrefix(f.Path, "@orch//") {
+		if spec.IsLibrary(f.Path) {
 			files[f.Path] = f.Content
 		}
 	}
@@ -145,7 +145,7 @@ func narrow(q rollout.Question, id string) rollout.Question {
 
 // narrow is the function of that name, without hashing the same files again.
 func (s *Strategies) narrow(q rollout.Question, id string) rollout.Question {
-	if !strings.HasPrefix(id, "@orch//") {
+	if !spec.IsLibrary(id) {
 		return q
 	}
 	last := s.narrowed.Load()

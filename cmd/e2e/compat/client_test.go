@@ -192,12 +192,18 @@ func TestPlaybooksHaveNoChanges(t *testing.T) {
 	})
 }
 
-func TestPlanIsCarriedOut(t *testing.T) {
+func TestPlanIsCarriedOut(t *testing.T) { carryOutPlan(t) }
+
+// The playbook counts as the planned one, although this binary bundles it with another version of the library.
+func TestPlanIsCarriedOutWithItsPlaybook(t *testing.T) { carryOutPlan(t, "db.star", "--set", "tag=3") }
+
+func carryOutPlan(t *testing.T, playbook ...string) {
 	eachRelease(t, func(t *testing.T, f *fixture) {
 		f.then(t, func(t *testing.T) {
 			f.serve(t)
 			before := f.View().Releases("db")
-			out, _ := f.orch(t, "none", "run", "-d", "--plan", f.path("db.plan")) // it fails to wait for the tasks
+			args := append([]string{"run", "-d", "--plan", f.path("db.plan")}, playbook...)
+			out, _ := f.orch(t, "none", args...) // it fails to wait for the tasks
 			after := f.View().Releases("db")
 			require.Len(t, after, len(before)+1, out)
 			require.JSONEq(t, `{"tag":"3"}`, after[len(before)].ParamsJson)

@@ -54,10 +54,8 @@ func (s *strategySource) element(
 		return nil
 	}
 	if s.rollout != r.Id || s.err != nil && connect.CodeOf(s.err) != connect.CodeNotFound {
-		stack, _ := spec.SplitServiceID(r.ServiceId)
-		request := &api.GetPlaybookRequest{Stack: stack, Release: r.Release}
-		playbook, err := answer(c.GetPlaybook(ctx, connect.NewRequest(request)))
-		*s = strategySource{rollout: r.Id, bundle: playbook.GetBundle(), err: err}
+		bundle, err := rolloutBundle(ctx, c, r)
+		*s = strategySource{rollout: r.Id, bundle: bundle, err: err}
 	}
 	if s.origin != steps[i].origin {
 		s.origin, s.excerpt = steps[i].origin, strategyExcerptOf(s.bundle, steps[i].origin)
@@ -72,6 +70,20 @@ func (s *strategySource) element(
 		return nil
 	}
 	return frame.element("source", element("lines", "rollout-source", s.excerpt))
+}
+
+// rolloutBundle returns the sources that a rollout runs. If a later release has taken the rollout over, they belong to
+// an earlier release than the one that the rollout names.
+func rolloutBundle(ctx context.Context, c clients.Cluster, r *api.Rollout) (*api.Bundle, error) {
+	stack, _ := spec.SplitServiceID(r.ServiceId)
+	for release := r.Release; release > 0; release-- {
+		request := &api.GetPlaybookRequest{Stack: stack, Release: release}
+		playbook, err := answer(c.GetPlaybook(ctx, connect.NewRequest(request)))
+		if err != nil || playbook.Bundle.GetHash() == r.BundleHash {
+			return playbook.GetBundle(), err
+		}
+	}
+	return nil, nil
 }
 
 // originPlace matches FILE:LINE:COLUMN.

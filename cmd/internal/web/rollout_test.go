@@ -106,8 +106,11 @@ func (c *rolloutCluster) PreviewRollout(
 }
 
 func (c *rolloutCluster) GetPlaybook(
-	context.Context, *connect.Request[api.GetPlaybookRequest],
+	_ context.Context, r *connect.Request[api.GetPlaybookRequest],
 ) (*connect.Response[api.GetPlaybookResponse], error) {
+	if r.Msg.Release > 2 {
+		return connect.NewResponse(&api.GetPlaybookResponse{Bundle: &api.Bundle{Hash: "edited"}}), nil
+	}
 	return connect.NewResponse(&api.GetPlaybookResponse{Bundle: &api.Bundle{Files: []*api.BundleFile{
 		{Path: "shop.star"}, {Path: "lib/gate.star", Content: []byte(carefulStrategy)},
 	}}}), nil
@@ -485,6 +488,13 @@ func TestBriefDuration(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", d, got, want)
 		}
 	}
+}
+
+// A rollout that a later release has taken over still runs the code that it started with.
+func TestExcerptIsFromTheBundleOfTheRollout(t *testing.T) {
+	c := newRolloutCluster(t)
+	c.status.Rollout.Release = 3
+	c.expect(t, []string{"<mark>return r.wait_signal"})
 }
 
 func TestExcerptStaysInItsFunction(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/internal/atomicfile"
 	"orch/internal/sizelimit"
 	"orch/playbooks/eval"
@@ -137,7 +138,7 @@ func (o *runOptions) planRequest(
 	}
 	switch {
 	case r == nil:
-	case r.Bundle.Hash != b.Hash:
+	case spec.PlaybookHash(r.Bundle) != spec.PlaybookHash(b):
 		return nil, cli.Exit(1, fmt.Sprintf("orch: the playbook isn't the one that the plan in %s was made from; "+
 			"leave it out to run the plan, or plan again", o.plan))
 	case r.ParamsJSON != p.ParamsJson:

@@ -39,7 +39,7 @@ results. See ` + "`orch doc t`" + `. Exits with 1 if a test fails.
 --cover lists the lines of strategies that no simulation reached: the functions
 that rollout(strategy = ...) names and the functions that they call, in your
 files and in the library. --cover-html writes a page with their sources, where
-these lines are marked.
+these lines are marked. --cover-min counts the library's lines as reached.
 
 -o json writes the events of ` + "`go test -json`" + `, one per line, with the test file
 in place of the Go package. The line with a test's result also has file, test,

@@ -8,12 +8,14 @@ import (
 	"html/template"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
 
+	"orch/engine/spec"
 	"orch/playbooks/eval"
 )
 
@@ -27,7 +29,6 @@ type testCoverage struct {
 // percent were reached.
 func printCoverage(cmd *cobra.Command, files []eval.CoveredFile, output string, least float64) string {
 	out := cmd.OutOrStdout()
-	percent := eval.Percent(files)
 	for i := range files {
 		files[i].File = relative(files[i].File)
 	}
@@ -39,7 +40,7 @@ func printCoverage(cmd *cobra.Command, files []eval.CoveredFile, output string, 
 		}
 		b, _ := json.Marshal(struct {
 			Cover cover `json:"cover"`
-		}{cover{percent, files}})
+		}{cover{eval.Percent(files), files}})
 		fmt.Fprintln(out, string(b))
 	case len(files) == 0:
 		fmt.Fprintln(out, "no simulation reached a strategy")
@@ -49,7 +50,14 @@ func printCoverage(cmd *cobra.Command, files []eval.CoveredFile, output string, 
 			fmt.Fprint(out, coverageText(f))
 		}
 	}
-	if percent < least {
+	// The library counts as reached, or an upgrade of orch could fail the tests of an unchanged playbook.
+	judged := slices.Clone(files)
+	for i, f := range judged {
+		if spec.IsLibrary(f.File) {
+			judged[i].Reached = f.Lines
+		}
+	}
+	if percent := eval.Percent(judged); percent < least {
 		return fmt.Sprintf("orch: the tests reach %.1f%% of the lines of strategies, less than %v%%", percent, least)
 	}
 	return ""

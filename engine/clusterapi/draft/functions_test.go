@@ -1,6 +1,8 @@
 package draft
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,23 +30,46 @@ func newPolicyStack(t *testing.T, policy string) policyStack {
 	return policyStack{&Builder{View: func() state.View { return w.State.View() }}, t, w, policy}
 }
 
-// release deploys an image of the web service, from a bundle that only has a hash.
-func (s policyStack) release(image, bundle string) {
-	service := func(name, image string) *api.ServiceSpec {
+// bundleWith returns a bundle for "PLAYBOOK" or "PLAYBOOK+LIBRARY", which are the texts of its two files.
+func bundleWith(texts string) *api.Bundle {
+	playbook, library, _ := strings.Cut(texts, "+")
+	return &api.Bundle{Hash: texts, Root: "app.star", Files: []*api.BundleFile{
+		{Path: "@orch//scaling.star", Content: []byte(library)}, {Path: "app.star", Content: []byte(playbook)},
+	}}
+}
+
+// stack returns the stack with a program for the web service.
+func (s policyStack) stack(program string) *api.StackSpec {
+	service := func(name, program string) *api.ServiceSpec {
 		return &api.ServiceSpec{
 			Name: name, Mode: api.ModeReplicated, Replicas: 1,
-			Task: &api.TaskSpec{Runtime: api.RuntimeDocker, Image: image},
+			Task: &api.TaskSpec{Runtime: api.RuntimeProcess, Command: []string{program}},
 		}
 	}
-	web, worker := service("web", image), service("worker", "worker")
+	web, worker := service("web", program), service("worker", "worker")
 	web.Update = &api.RolloutPolicy{OnFailure: api.OnFailureRollback, Monitor: simulate.Duration(10 * time.Second)}
 	worker.Autoscale = &api.AutoscaleSpec{Min: 1, Max: 3, Policy: s.policy}
 	worker.Ports = []*api.PortSpec{{Target: 80, Publish: 80, Protocol: api.ProtocolHTTP, Mode: api.PortIngress}}
-	_, err := s.world.ApplySource(simulate.Source{
-		Spec:   &api.StackSpec{Name: "app", Services: []*api.ServiceSpec{web, worker}},
-		Bundle: &api.Bundle{Hash: bundle},
-	}, "run")
+	return &api.StackSpec{Name: "app", Services: []*api.ServiceSpec{web, worker}}
+}
+
+func (s policyStack) release(program, bundle string) {
+	_, err := s.world.ApplySource(simulate.Source{Spec: s.stack(program), Bundle: bundleWith(bundle)}, "run")
 	require.NoError(s.t, err)
+}
+
+// evaluatesTo is an Evaluator with a fixed result.
+type evaluatesTo struct{ stack *api.StackSpec }
+
+func (e evaluatesTo) Evaluate(context.Context, *api.Bundle, string) (*api.StackSpec, []string, error) {
+	return e.stack, nil, nil
+}
+
+func (s policyStack) plan(program, bundle string) *Draft {
+	s.Evaluator = evaluatesTo{s.stack(program)}
+	d, err := s.ForPlan(s.t.Context(), &api.PlanRequest{Bundle: bundleWith(bundle)})
+	require.NoError(s.t, err)
+	return d
 }
 
 func (s policyStack) settle() { require.NoError(s.t, s.world.Advance(time.Minute)) }
@@ -53,11 +78,28 @@ func TestEditedPolicyIsAChange(t *testing.T) {
 	for policy, changes := range map[string]int{"app.star:by_queue": 1, spec.ByRequests: 0} {
 		s := newPolicyStack(t, policy)
 		s.release("v1", "first")
-		again := contentOf(s.View().Release("app", 1))
-		require.Empty(t, functionChanges(s.View(), again), policy)
-		again.BundleHash = "edited"
-		require.Len(t, functionChanges(s.View(), again), changes, policy)
+		require.Empty(t, s.plan("v1", "first").Changes, policy)
+		require.Len(t, s.plan("v1", "edited").Changes, changes, policy)
 	}
+}
+
+func TestEditedLibraryIsAChangeOnlyIfTheSpecDiffers(t *testing.T) {
+	s := newPolicyStack(t, "app.star:by_queue")
+	s.release("v1", "first+old")
+	s.settle()
+	require.False(t, s.plan("v1", "first+new").IsNeeded(s.View()))
+	require.Len(t, s.plan("v2", "first+new").Changes, 1)
+}
+
+func TestRollbackLooksPastAnEditedLibrary(t *testing.T) {
+	s := newPolicyStack(t, "app.star:by_queue")
+	for _, r := range [][2]string{{"v1", "first+old"}, {"v2", "second+old"}, {"v2", "second+new"}} {
+		s.release(r[0], r[1])
+		s.settle()
+	}
+	d, err := s.Rollback(t.Context(), "app", 0)
+	require.NoError(t, err)
+	require.Equal(t, "first+old", d.Release.BundleHash)
 }
 
 func TestRollbackOfAnEditedPolicy(t *testing.T) {

@@ -65,7 +65,7 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	d.unreachable = unreachable(b.View(), stack)
 	d.Warnings = slices.Concat(d.Warnings, d.unreachable, podmanWarnings(b.View(), stack))
 	if len(d.Changes) == 0 { // any release brings the functions along
-		d.Changes = functionChanges(b.View(), d.Release)
+		d.Changes = d.functionChanges(b.View())
 	}
 	return d, nil
 }

@@ -43,7 +43,7 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 			all = append(all, line)
 		}
 	}
-	if r := rolledBack(v, last); r != nil && declares(next) == declares(last) {
+	if r := rolledBack(v, last); r != nil && declaresWith(v, next, d.bundle) == declares(v, last) {
 		note(phrase.Cause(r), r)
 	}
 	for _, svc := range next.Spec.Services {
@@ -73,7 +73,7 @@ func rolledBack(v state.View, last *api.Release) *api.Release {
 	newest := current(v, v.Stack(last.Stack))
 	for r := newest; r != nil && r.Number > last.Number; r = v.Release(last.Stack, r.Number-1) {
 		if (r.Repeats > 0 || len(r.Origins) > 0) && r.Outcome != api.OutcomeRolledBack &&
-			declares(newest) != declares(last) {
+			declares(v, newest) != declares(v, last) {
 			return r
 		}
 	}

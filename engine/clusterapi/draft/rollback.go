@@ -53,7 +53,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 		return nil, err
 	}
 	if len(d.Changes) == 0 {
-		d.Changes = functionChanges(v, d.Release)
+		d.Changes = d.functionChanges(v)
 	}
 	return d, nil
 }
@@ -91,7 +91,7 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 			back.Replicas = svc.Replicas
 		}
 		d.keepRunning(v, from.Number, back)
-		if what, _ := ownFunctions(back); what != "" && codeOf(from) != codeOf(d.Release) {
+		if what, _ := ownFunctions(back); what != "" && codeOf(v, from, nil) != codeOf(v, d.Release, nil) {
 			d.Warnings = append(d.Warnings, fmt.Sprintf("Service %s keeps the current code of its %s, which is part "+
 				"of the playbook. `orch rollback %s` restores that too.", id, what, stack))
 		}

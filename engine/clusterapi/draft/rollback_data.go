@@ -58,12 +58,12 @@ type absence struct {
 const stillAbsent = math.MaxUint64
 
 // absences returns the times during which a stack has left what a release declares, oldest first.
-func absences(releases []*api.Release, target *api.Release) (all []*absence) {
-	declared := declares(target)
+func absences(v state.View, releases []*api.Release, target *api.Release) (all []*absence) {
+	declared := declares(v, target)
 	var runs, isStable bool
 	var previous uint64
 	for _, r := range releases {
-		same := declares(r) == declared && r.Outcome != api.OutcomeRolledBack
+		same := declares(v, r) == declared && r.Outcome != api.OutcomeRolledBack
 		if n := len(all); n > 0 && (runs || same) {
 			all[n-1].last = min(all[n-1].last, previous)
 		}
@@ -86,7 +86,7 @@ func absences(releases []*api.Release, target *api.Release) (all []*absence) {
 // snapshotsFor returns the snapshots that have the data which a release has last run on, before it was last left. It
 // returns none if no release with snapshots has followed then, and an error unless all of them can be used.
 func snapshotsFor(v state.View, target *api.Release) ([]*api.Volume, error) {
-	all := absences(v.Releases(target.Stack), target)
+	all := absences(v, v.Releases(target.Stack), target)
 	if len(all) == 0 {
 		return nil, nil
 	}

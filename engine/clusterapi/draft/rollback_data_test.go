@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
+	"orch/engine/state"
 )
 
 func TestAbsences(t *testing.T) {
@@ -36,7 +37,7 @@ func TestAbsences(t *testing.T) {
 			}
 		}
 		var got []string
-		for _, a := range absences(releases, &api.Release{Spec: of("A")}) {
+		for _, a := range absences(state.New().View(), releases, &api.Release{Spec: of("A")}) {
 			text := fmt.Sprintf("%d-%d", a.first, a.last)
 			got = append(got, strings.TrimSuffix(text, fmt.Sprint(uint64(stillAbsent))))
 		}

@@ -26,10 +26,10 @@ func earlier(v state.View, stack string) (uint64, error) {
 			"`orch stack releases %s` lists them", st.Release, stack, st.StableRelease, stack)
 	}
 	last := lastChange(v, stack)
-	declared, until := declares(last), origin(v, last)
+	declared, until := declares(v, last), origin(v, last)
 	hasWorked := func(r *api.Release) bool { return r.Outcome == api.OutcomeSucceeded || r.Number == st.StableRelease }
 	reaches := func(r *api.Release) bool {
-		return r.Number >= last.Number && r.Outcome == api.OutcomeSucceeded && declares(r) == declared
+		return r.Number >= last.Number && r.Outcome == api.OutcomeSucceeded && declares(v, r) == declared
 	}
 	if v.Release(stack, last.GetRepeats()) != nil && !slices.ContainsFunc(v.Releases(stack), reaches) {
 		if st.StableRelease > 0 && !hasWorked(v.Release(stack, last.Repeats)) {
@@ -39,8 +39,8 @@ func earlier(v state.View, stack string) (uint64, error) {
 	}
 	for _, r := range slices.Backward(v.Releases(stack)) {
 		switch {
-		case r.Number >= until || !hasWorked(r) || declares(r) == declared:
-		case hasWorked(newest) && declares(r) == declares(newest): // its services have gone back one by one
+		case r.Number >= until || !hasWorked(r) || declares(v, r) == declared:
+		case hasWorked(newest) && declares(v, r) == declares(v, newest): // its services have gone back one by one
 			until = origin(v, r)
 		default:
 			return origin(v, r), nil
@@ -59,7 +59,7 @@ func lastChange(v state.View, stack string) (last *api.Release) {
 		if r.Outcome == api.OutcomeRolledBack {
 			continue
 		}
-		declared := declares(r)
+		declared := declares(v, r)
 		isUpkeep := len(r.Origins) > 0 || declared == before || slices.Contains(upkeep, phrase.CauseOf(r).GetCode())
 		if last == nil || r.Repeats > 0 || !isUpkeep {
 			last = r
@@ -81,18 +81,26 @@ func origin(v state.View, r *api.Release) uint64 {
 	return r.GetNumber()
 }
 
-// declares returns a hash of what a release declares, without replica counts, restarts and the values of
-// secrets, which belong to operators. That includes the code of its services' functions.
-func declares(r *api.Release) string {
-	s := proto.CloneOf(r.GetSpec())
+// declares returns a hash of what a stored release declares, including the code of its services' functions.
+func declares(v state.View, r *api.Release) string { return declaresWith(v, r, nil) }
+
+// declaresWith is like declares for a release whose bundle the state may not have yet.
+func declaresWith(v state.View, r *api.Release, unstored *api.Bundle) string {
+	for _, svc := range r.GetSpec().GetServices() {
+		if what, _ := ownFunctions(svc); what != "" {
+			return declaredHash(r.Spec) + codeOf(v, r, unstored)
+		}
+	}
+	return declaredHash(r.GetSpec())
+}
+
+// declaredHash hashes a spec without replica counts, restarts and the values of secrets, which belong to operators.
+func declaredHash(s *api.StackSpec) string {
+	s = proto.CloneOf(s)
 	for _, secret := range s.GetSecrets() {
 		secret.Digest = ""
 	}
-	code := ""
 	for _, svc := range s.GetServices() {
-		if what, _ := ownFunctions(svc); what != "" {
-			code = codeOf(r)
-		}
 		svc.Replicas = 0
 		if svc.Task != nil {
 			svc.Task.Generation = 0
@@ -104,5 +112,5 @@ func declares(r *api.Release) string {
 			r.Digests = nil
 		}
 	}
-	return spec.Hash(s) + code
+	return spec.Hash(s)
 }

@@ -92,5 +92,5 @@ func serviceHash(r *api.Release, name string) string {
 	if svc == nil {
 		return ""
 	}
-	return declares(&api.Release{Spec: &api.StackSpec{Services: []*api.ServiceSpec{svc}}})
+	return declaredHash(&api.StackSpec{Services: []*api.ServiceSpec{svc}})
 }

@@ -1,0 +1,19 @@
+package spec
+
+import (
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+)
+
+// IsLibrary reports whether a file of a bundle, or a function given as FILE:FUNCTION, belongs to orch's library.
+func IsLibrary(id string) bool { return strings.HasPrefix(id, "@orch//") }
+
+// PlaybookHash identifies the files of a bundle that its author controls. Unlike the bundle's own hash, it leaves out
+// the library, so it is the same whichever version of orch has bundled the playbook. b may be nil.
+func PlaybookHash(b *api.Bundle) string {
+	own := slices.DeleteFunc(slices.Clone(b.GetFiles()), func(f *api.BundleFile) bool { return IsLibrary(f.Path) })
+	slices.SortFunc(own, func(a, b *api.BundleFile) int { return strings.Compare(a.Path, b.Path) })
+	return Hash(&api.Bundle{Root: b.GetRoot(), Files: own})
+}
