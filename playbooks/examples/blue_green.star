@@ -20,7 +20,9 @@ def blue_green(r, keep_blue = "5m"):
 
     # Blue keeps running: until it stops, a rollback only has to switch the traffic.
     r.pause(keep_blue)
-    return r.succeed() if r.adopt("green").ok else r.fail("rollback", "green can't replace blue")
+    if not r.adopt("green").ok:
+        return r.fail("rollback", "green can't replace blue")
+    return r.succeed()
 
 web = service(
     "web",

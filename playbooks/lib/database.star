@@ -4,7 +4,7 @@
     check = postgres_check("postgres:17", query = "SELECT count(*) FROM orders", database = "shop")
     data = volume("data", backup = backup("offsite", consistency = postgres_dump(), verify = check))
 
-The jobs of strategies are given by name, and declared with on_demand = True:
+Declare the jobs that a strategy runs with on_demand = True, and pass their names:
 
     load("@orch//database.star", "expand_contract")
     expand = job("expand", image = "shop:2", command = ["migrate", "expand"], on_demand = True)
@@ -14,15 +14,6 @@ The jobs of strategies are given by name, and declared with on_demand = True:
         params = {"expand": "expand", "contract": "contract"},
     ))
 """
-
-def _replace(r, slots, parallelism, order, monitor):
-    """Replaces slots batch by batch, and returns the reason if that fails."""
-    for batch in r.batches(parallelism, slots = slots):
-        done = r.replace(batch, order = order)
-        done = r.wait_healthy(batch, min_healthy = monitor) if done.ok else done
-        if not done.ok:
-            return done.reason
-    return None
 
 def expand_contract(
         r,
@@ -34,78 +25,106 @@ def expand_contract(
         parallelism = 1,
         order = None,
         monitor = "10s"):
-    """Migrates a schema while both versions run: expand, update, check, contract.
+    """Migrates a schema while both versions run: expand, update, verify, contract.
 
-    Until the last job starts, any failure returns to the old version, which works with
-    the expanded schema. From then on a failure pauses the rollout. If another service of
-    the release fails later, this one is rolled back with it: let it depend on the others,
-    or use stack(on_failure = "pause").
+    Until the contract job starts, a failure rolls back to the old version, which works with
+    the expanded schema. After that, a failure pauses the rollout. If another service in the
+    release fails later, this one is rolled back with it. To prevent that, make this service
+    depend on the others, or use stack(on_failure = "pause").
 
     Args:
       r: the rollout; see `orch doc r`.
-      expand: job that adds what the new version needs, and takes nothing from the old one.
-      contract: job that removes what only the old version needed.
-      verify: job that fails unless the data is ready for that.
-      bake: how long all tasks must stay healthy before that.
-      promote: wait for an operator's `orch rollout promote` before that.
-      parallelism: number of tasks replaced at the same time, 2 or "25%".
-      order: "start-first" or "stop-first"; None means that of rollout().
-      monitor: how long a new task must stay healthy before the next batch.
+      expand: the job that adds what the new version needs, without breaking the old one.
+      contract: the job that removes what only the old version needed.
+      verify: a job that fails unless the data is ready for the contract job.
+      bake: how long all new tasks must stay healthy before the verify and contract jobs run.
+      promote: whether to wait for `orch rollout promote` before the contract job runs.
+      parallelism: how many tasks to replace at a time, such as 2 or "25%".
+      order: "start-first" or "stop-first". None uses the order set in rollout().
+      monitor: how long each new task must stay healthy before the next batch starts.
     """
-    done = r.run(expand)
-    if not done.ok:
-        return r.fail("rollback", done.reason)
-    failure = _replace(r, r.slots(), parallelism, order, monitor)
-    if failure:
-        return r.fail("rollback", failure)
-    done = r.wait_healthy(r.slots(), min_healthy = bake)
-    done = r.run(verify) if done.ok and verify else done
-    done = r.wait_signal("promote") if done.ok and promote else done
-    if not done.ok:
-        return r.fail("rollback", done.reason)
-    done = r.run(contract)
-    return r.succeed() if done.ok else r.fail("pause", done.reason)
+    expanded = r.run(expand)
+    if not expanded.ok:
+        return r.fail("rollback", expanded.reason)
+    error = _replace_in_batches(r, r.slots(), parallelism, order, monitor)
+    if error:
+        return r.fail("rollback", error)
+    healthy = r.wait_healthy(r.slots(), min_healthy = bake)
+    if not healthy.ok:
+        return r.fail("rollback", healthy.reason)
+    if verify:
+        verified = r.run(verify)
+        if not verified.ok:
+            return r.fail("rollback", verified.reason)
+    if promote:
+        promoted = r.wait_signal("promote")
+        if not promoted.ok:
+            return r.fail("rollback", promoted.reason)
+    contracted = r.run(contract)
+    if not contracted.ok:
+        return r.fail("pause", contracted.reason)
+    return r.succeed()
 
 def primary_last(r, switchover, switchback, primary = 1, order = None, monitor = "30s"):
     """Replaces the replicas of a database one by one, and its primary last.
 
-    The primary's slot stays the same from release to release: its role moves to a replica
-    while it is replaced, and back. The engine doesn't know roles, so jobs move them, for
-    instance with patronictl. A failure of a replica returns to the old version; from the
-    switchover on, a failure pauses the rollout, as a rollback would replace the new
+    The primary keeps its slot from release to release. A replica takes over while it is
+    being replaced. The engine doesn't know about roles, so your jobs switch them, for example
+    with patronictl. If a replica fails, the rollout is rolled back. Once the switchover has
+    started, a failure pauses the rollout instead, because a rollback would replace the new
     primary without a switchover.
 
     Args:
       r: the rollout; see `orch doc r`.
-      switchover: job that makes any other task the primary.
-      switchback: job that makes the task of the primary's slot the primary again, and does
-        nothing if it is. It runs at the start, too, as a failure may have moved the role.
-      primary: the primary's slot: 1 is that of db.1.
-      order: "start-first" or "stop-first"; None means that of rollout().
-      monitor: how long a new task must stay healthy before the next one.
+      switchover: the job that promotes any other task to primary.
+      switchback: the job that promotes the task in the primary's slot, unless it already is
+        the primary. It also runs at the start, in case a failover has moved the role.
+      primary: the number of the primary's slot, such as 1 for db.1.
+      order: "start-first" or "stop-first". None uses the order set in rollout().
+      monitor: how long each new task must stay healthy before the next one is replaced.
     """
-    slot = "%s.%s" % (r.service, primary)
-    if slot not in r.slots():
-        return r.fail("rollback", "there is no slot %s to be the primary" % slot)
-    done = r.run(switchback)
-    failure = _replace(r, [s for s in r.slots() if s != slot], 1, order, monitor) if done.ok else done.reason
-    if failure:
-        return r.fail("rollback", failure)
-    done = r.run(switchover)
-    failure = _replace(r, [slot], 1, order, monitor) if done.ok else done.reason
-    if failure:
-        return r.fail("pause", failure)
-    done = r.run(switchback)
-    return r.succeed() if done.ok else r.fail("pause", done.reason)
+    primary_slot = "%s.%s" % (r.service, primary)
+    if primary_slot not in r.slots():
+        return r.fail("rollback", "there is no slot %s to be the primary" % primary_slot)
+    prepared = r.run(switchback)
+    if not prepared.ok:
+        return r.fail("rollback", prepared.reason)
+    replicas = [slot for slot in r.slots() if slot != primary_slot]
+    error = _replace_in_batches(r, replicas, 1, order, monitor)
+    if error:
+        return r.fail("rollback", error)
 
-# The scripts below get their parameters as arguments, so no text of a playbook becomes code of the shell.
+    switched = r.run(switchover)
+    if not switched.ok:
+        return r.fail("pause", switched.reason)
+    error = _replace_in_batches(r, [primary_slot], 1, order, monitor)
+    if error:
+        return r.fail("pause", error)
+    switched_back = r.run(switchback)
+    if not switched_back.ok:
+        return r.fail("pause", switched_back.reason)
+    return r.succeed()
+
+def _replace_in_batches(r, slots, parallelism, order, monitor):
+    """Replaces the tasks in the slots. Returns the reason for the first failure, or None."""
+    for batch in r.batches(parallelism, slots = slots):
+        replaced = r.replace(batch, order = order)
+        if not replaced.ok:
+            return replaced.reason
+        healthy = r.wait_healthy(batch, min_healthy = monitor)
+        if not healthy.ok:
+            return healthy.reason
+    return None
+
+# The scripts below get their parameters as arguments, so no text from a playbook runs as shell code.
 
 def _sh(script, *args):
     return ["sh", "-c", script, "sh"] + list(args)
 
 def _check_job(name, image, command, settings):
-    where = {"image": image, "entrypoint": command} if image else {"runtime": "process", "command": command}
-    return job(name, **dict(dict(where, on_demand = True, timeout = "1h"), **settings))
+    """Returns an on-demand job that runs a command in an image, or as a process if there is no image."""
+    program = {"image": image, "entrypoint": command} if image else {"runtime": "process", "command": command}
+    return job(name, **(program | {"on_demand": True, "timeout": "1h"} | settings))
 
 # These three texts are stored in releases and backups, and must never change. Only engines of 0.1.0 have them run as
 # they are; later ones recognize them, and send nodes the scripts in engine/dispatch/postgres instead.
@@ -150,18 +169,18 @@ def postgres_dump(user = None, host = None, port = None):
     """Returns a `consistency` that backs up all databases and roles of PostgreSQL with pg_dumpall.
 
     A dump needs no pause and no room for a local copy, and a newer major version can load it.
-    Its load stops at the first error. The task needs sh, pg_dumpall and psql. A password is
+    Loading stops at the first error. The task needs sh, pg_dumpall and psql. The password is
     read from its PGPASSWORD, POSTGRES_PASSWORD or POSTGRES_PASSWORD_FILE. A dump has no
     configuration files, so changes to postgresql.conf in the volume aren't restored.
 
     Dumps and loads wait for the init scripts of the official image. A load replaces the
-    databases and roles that those have created.
+    databases and roles that the scripts have created.
 
     Args:
-      user: a superuser that also exists in a new database. None means the task's PGUSER,
+      user: a superuser that also exists in a new database. None uses the task's PGUSER,
         POSTGRES_USER or POSTGRES_USER_FILE, or else "postgres".
-      host: the folder of the server's socket, or "127.0.0.1". None means the default of psql.
-      port: the server's port. None means the default of psql.
+      host: the folder of the server's socket, or "127.0.0.1". None uses psql's default.
+      port: the server's port. None uses psql's default.
     """
     args = [user or "", host or "", str(port or "")]
     return dump(_sh(_POSTGRES_DUMP, *args), restore = _sh(_POSTGRES_LOAD, *args))
@@ -182,29 +201,30 @@ printf '%s\n' "$2" | postgres --single -D "$data" -c exit_on_error=on -c log_min
   -c log_min_messages=fatal -c log_error_verbosity=terse -c archive_mode=off "$1" >/dev/null
 """
 
-def _sql_text(text):
-    """Returns text as a constant of SQL, on one line."""
+def _sql_literal(text):
+    """Returns text as an SQL string literal on one line."""
     return "E'%s'" % text.replace("\\", "\\\\").replace("'", "''").replace("\n", "\\n")
 
 def postgres_check(image, query, database = "postgres", name = "check-postgres", **settings):
     """Returns a job for `verify` that starts PostgreSQL on a restored backup and runs a query.
 
-    The job fails unless the first value that the query returns shows data: it fails for no
-    row, NULL, 0, false and an empty text. It works with any `consistency`.
+    The job fails if the query returns no rows, or if its first value is NULL, 0, false or an
+    empty string. It works with any `consistency`.
 
     Args:
-      image: that of the service; None runs this host's PostgreSQL as a process.
-      query: such as "SELECT count(*) FROM orders".
-      database: in which the query runs.
-      name: of the job.
-      **settings: further parameters of job(). Its timeout is 1h. In an image, its user is
-        "postgres"; it must be the one that owns the data.
+      image: the service's image. None runs the host's PostgreSQL as a process.
+      query: an SQL query, such as "SELECT count(*) FROM orders".
+      database: the database to query.
+      name: the job's name.
+      **settings: other arguments for job(). The default timeout is 1h. With an image, the
+        default user is "postgres". The user must own the data.
     """
-    block = ("DECLARE result text; BEGIN EXECUTE %s INTO result; " % _sql_text(query) +
+    block = ("DECLARE result text; BEGIN EXECUTE %s INTO result; " % _sql_literal(query) +
              "IF coalesce(result, '') IN ('', '0', 'f', 'false') THEN " +
              "RAISE 'the query found no data: it returned %', coalesce(result, 'nothing'); END IF; END")
-    command = _sh(_POSTGRES_CHECK, database, "DO " + _sql_text(block))
-    return _check_job(name, image, command, dict({"user": "postgres"} if image else {}, **settings))
+    command = _sh(_POSTGRES_CHECK, database, "DO " + _sql_literal(block))
+    defaults = {"user": "postgres"} if image else {}
+    return _check_job(name, image, command, defaults | settings)
 
 # redis-cli exits with 0 after most errors of the server, so the scripts read its replies. A save that is in progress
 # began too early to count.
@@ -228,7 +248,7 @@ done
 """
 
 def redis_save(port = 6379, password_env = None):
-    """Returns a command for `before` that has Redis write all its data to the volume.
+    """Returns a command for `before` that makes Redis write all its data to the volume.
 
     Redis needs no dump: its files are consistent at any moment, so the default `consistency`
     suits it. But without this command, they may be an hour old. The task needs sh and redis-cli.
@@ -237,7 +257,7 @@ def redis_save(port = 6379, password_env = None):
 
     Args:
       port: the server's port.
-      password_env: name of the task's variable that has the password, unless that is REDISCLI_AUTH.
+      password_env: the environment variable that holds the password, if it isn't REDISCLI_AUTH.
     """
     return _sh(_REDIS_SAVE, str(port), password_env or "")
 
@@ -271,12 +291,12 @@ def redis_check(image, query = [], file = "dump.rdb", name = "check-redis", **se
     It reads the append-only file if the backup has one under its default name.
 
     Args:
-      image: that of the service; None runs this host's Redis as a process.
+      image: the service's image. None runs the host's Redis as a process.
       query: a command, such as ["EXISTS", "orders"]. The job fails if it returns an error, nil, 0
         or something empty. Without one, it fails if there are no keys.
       file: the path of the RDB file in the volume.
-      name: of the job.
-      **settings: further parameters of job(). Its timeout is 1h.
+      name: the job's name.
+      **settings: other arguments for job(). The default timeout is 1h.
     """
     if type(query) != "list":
         fail('redis_check: query is a list of words, such as ["EXISTS", "orders"]')

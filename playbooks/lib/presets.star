@@ -1,4 +1,4 @@
-"""Sizes that fit most services, and a web service.
+"""Resource sizes that fit most services, and a preset for web services.
 
     load("@orch//presets.star", "sizes", "web_service")
     web = service("web", image = "nginx:1.29", resources = sizes.small)
@@ -14,20 +14,13 @@ sizes = struct(
 )
 
 def web_service(name, port, health_path = "/", **kwargs):
-    """A service that serves HTTP on one port, with a health check there.
+    """Returns a service that serves HTTP on one port, with a health check on that port.
 
     Args:
-      name: its name.
-      port: the port it listens on; use `ports` to publish it.
-      health_path: path of the health check, which must return 200.
-      **kwargs: anything that service() takes.
-
-    Returns:
-      the service.
+      name: the service's name.
+      port: the port that it listens on. Use `ports` to publish it.
+      health_path: the path that the health check requests. It must return status 200.
+      **kwargs: other arguments for service(), which override these defaults.
     """
-    given = dict(
-        ports = [port],
-        health = health.http(health_path, port = port),
-    )
-    given.update(kwargs)
-    return service(name, **given)
+    defaults = {"ports": [port], "health": health.http(health_path, port = port)}
+    return service(name, **(defaults | kwargs))

@@ -1,4 +1,4 @@
-"""Strategies: how a service is updated to a new version.
+"""Strategies that update a service to a new version.
 
     load("@orch//rollout.star", "canary")
     web = service("web", image = "web:2", replicas = 10, update = rollout(
@@ -6,20 +6,9 @@
         params = {"count": "10%", "bake": "5m"},
     ))
 
-A strategy is called again from its top at every step; steps that were taken before
-are not repeated. `orch doc r` explains r.
+The engine calls a strategy again from its first line for every step. Steps that have
+already run return their recorded results. `orch doc r` describes the available steps.
 """
-
-def _replace(r, slots, order, monitor, max_failed = 0, hours = None):
-    done = r.replace(slots, order = order)
-    return r.wait_healthy(slots, min_healthy = monitor, max_failed = max_failed, during = hours) if done.ok else done
-
-def _rest(r, adopted, parallelism, order, monitor, hours = None):
-    for batch in r.batches(parallelism, slots = [s for s in r.slots() if s not in adopted.slots]):
-        done = _replace(r, batch, order, monitor, hours = hours)
-        if not done.ok:
-            return r.fail("rollback", done.reason)
-    return r.succeed()
 
 def rolling(
         r,
@@ -29,36 +18,32 @@ def rolling(
         monitor = "10s",
         max_failure_ratio = 0.0,
         on_failure = "rollback"):
-    """Replaces the tasks batch by batch. rollout() without a strategy does this.
+    """Replaces the tasks in batches. This is the default strategy.
 
     Args:
       r: the rollout; see `orch doc r`.
-      parallelism: number of tasks replaced at the same time, 2 or "25%".
-      delay: pause between two batches.
-      order: "start-first" or "stop-first"; None means that of rollout().
-      monitor: how long a new task must stay healthy.
-      max_failure_ratio: fraction of the tasks that may fail, 0 to 1.
-      on_failure: what to do when more fail: "rollback", "pause" or "continue".
+      parallelism: how many tasks to replace at a time, such as 2 or "25%".
+      delay: how long to wait between batches.
+      order: "start-first" or "stop-first". None uses the order set in rollout().
+      monitor: how long each new task must stay healthy.
+      max_failure_ratio: the fraction of the tasks that may fail, from 0 to 1.
+      on_failure: what to do when more tasks fail: "rollback", "pause" or "continue".
     """
-    allowed, failed, why = int(max_failure_ratio * r.replicas + 1e-9), 0, None
+    failures_left = int(max_failure_ratio * r.replicas + 1e-9)  # 0.29 * 100 is just below 29
+    last_failure = None
     for i, batch in enumerate(r.batches(parallelism)):
-        if i and time.parse_duration(delay):
+        if i > 0 and time.parse_duration(delay):
             r.pause(delay)
-        done = _replace(r, batch, order, monitor, max(allowed - failed, 0))
-        failed += len(done.failed)
-        if not done.ok and on_failure != "continue":
-            return r.fail(on_failure, done.reason)
-        if not done.ok:
-            why = done.reason
-    return r.fail("continue", why) if why else r.succeed()
-
-def _groups(r, key, first):
-    """Returns the groups of slots named in first, the others, and the error if a named one doesn't exist."""
-    groups = r.groups(key)
-    unknown = [value for value in first if value not in groups]
-    if unknown:
-        return [], [], "no task runs where %s is %s: it is %s" % (key, " or ".join(unknown), ", ".join(groups))
-    return [groups[value] for value in first], [groups[value] for value in groups if value not in first], None
+        replaced = _replace(r, batch, order, monitor, max_failed = max(failures_left, 0))
+        failures_left -= len(replaced.failed)
+        if replaced.ok:
+            continue
+        if on_failure != "continue":
+            return r.fail(on_failure, replaced.reason)
+        last_failure = replaced.reason
+    if last_failure:
+        return r.fail("continue", last_failure)
+    return r.succeed()
 
 def canary(
         r,
@@ -70,48 +55,71 @@ def canary(
         order = None,
         monitor = "10s",
         hours = None):
-    """Starts a few new tasks beside the old ones first; the rest follows if they do well.
+    """Starts a few new tasks beside the old ones, and replaces the rest if they stay healthy.
 
     Args:
       r: the rollout; see `orch doc r`.
-      count: number of new tasks to start with, 2 or "10%".
-      bake: how long they must stay healthy.
-      promote: wait for an operator's `orch rollout promote`.
-      check: a probe that must be good repeatedly. Pass it in a function of your own:
+      count: how many canaries to start, such as 2 or "10%".
+      bake: how long the canaries must stay healthy.
+      promote: whether to wait for `orch rollout promote` before replacing the rest.
+      check: a probe that must pass several times. Pass it from a function of your own:
         def f(r): return canary(r, check = probe.http(...)).
-      parallelism: number of the other tasks replaced at the same time.
-      order: order of the other tasks; None means that of rollout().
-      monitor: how long each of the other tasks must stay healthy.
-      hours: when to proceed: "Mon-Fri 09:00-17:00 Europe/Berlin". Other hours count neither
-        for bake nor for monitor. Set the deadline of rollout() accordingly: it is 24h.
+      parallelism: how many of the remaining tasks to replace at a time.
+      order: how to replace the remaining tasks. None uses the order set in rollout().
+      monitor: how long each of the remaining tasks must stay healthy.
+      hours: when the rollout may proceed, such as "Mon-Fri 09:00-17:00 Europe/Berlin". Only
+        these hours count toward bake and monitor, so you may need to raise the deadline of
+        rollout(), which is 24h by default.
     """
     if hours:
         r.pause("0s", during = hours)
-    done = r.surge("canary", count)
-    done = r.wait_healthy("canary", min_healthy = bake, during = hours) if done.ok else done
-    done = r.analyze(check) if done.ok and check else done
-    done = r.wait_signal("promote") if done.ok and promote else done
-    done = r.adopt("canary") if done.ok else done
-    return _rest(r, done, parallelism, order, monitor, hours) if done.ok else r.fail("rollback", done.reason)
+    started = r.surge("canary", count)
+    if not started.ok:
+        return r.fail("rollback", started.reason)
+    healthy = r.wait_healthy("canary", min_healthy = bake, during = hours)
+    if not healthy.ok:
+        return r.fail("rollback", healthy.reason)
+    if check:
+        checked = r.analyze(check)
+        if not checked.ok:
+            return r.fail("rollback", checked.reason)
+    if promote:
+        promoted = r.wait_signal("promote")
+        if not promoted.ok:
+            return r.fail("rollback", promoted.reason)
+    return _finish_canary(r, parallelism, order, monitor, hours)
 
 def blue_green(r, bake = "0s", promote = False):
-    """Starts all new tasks beside the old ones, and gives them all requests at once.
+    """Starts all new tasks beside the old ones, then switches all requests to them at once.
 
-    Until then the new tasks get none through published ports; other services on
-    their networks reach both versions. The old tasks stop after the switch.
+    Until the switch, the new tasks receive no requests through published ports, but other
+    services on their networks reach both versions. The old tasks stop after the switch.
 
     Args:
       r: the rollout; see `orch doc r`.
-      bake: how long the new tasks must stay healthy before they get requests.
-      promote: wait for an operator's `orch rollout promote` before that.
+      bake: how long the new tasks must stay healthy before the switch.
+      promote: whether to wait for `orch rollout promote` before the switch.
     """
-    done = r.traffic(new = 0)
-    done = r.surge("green", "100%") if done.ok else done
-    done = r.wait_healthy("green", min_healthy = bake) if done.ok else done
-    done = r.wait_signal("promote") if done.ok and promote else done
-    done = r.traffic(new = 100) if done.ok else done
-    done = r.adopt("green") if done.ok else done
-    return r.succeed() if done.ok else r.fail("rollback", done.reason)
+    isolated = r.traffic(new = 0)
+    if not isolated.ok:
+        return r.fail("rollback", isolated.reason)
+    started = r.surge("green", "100%")
+    if not started.ok:
+        return r.fail("rollback", started.reason)
+    healthy = r.wait_healthy("green", min_healthy = bake)
+    if not healthy.ok:
+        return r.fail("rollback", healthy.reason)
+    if promote:
+        promoted = r.wait_signal("promote")
+        if not promoted.ok:
+            return r.fail("rollback", promoted.reason)
+    switched = r.traffic(new = 100)
+    if not switched.ok:
+        return r.fail("rollback", switched.reason)
+    adopted = r.adopt("green")
+    if not adopted.ok:
+        return r.fail("rollback", adopted.reason)
+    return r.succeed()
 
 def progressive(
         r,
@@ -122,38 +130,41 @@ def progressive(
         order = None,
         monitor = "10s",
         hours = None):
-    """Starts more and more new tasks; a step takes longer while the probe is bad.
+    """Increases the number of new tasks in steps, and extends a step while its probe fails.
 
-    The weights are percentages of tasks: new tasks run beside the old ones, and each
-    gets the same traffic. weighted_canary controls the traffic itself.
+    The new tasks run beside the old ones, and every task receives the same share of the
+    requests. To control that share directly, use weighted_canary.
 
     Args:
       r: the rollout; see `orch doc r`.
-      weights: increasing percentages of the tasks, one for each step.
-      hold: how long a step lasts; up to five times as long while the probe is bad.
-      check: a probe; see canary.
-      max_bad: how often the probe may be bad, over all steps.
-      order: order of the tasks beyond the last weight; None means that of rollout().
-      monitor: how long a new task must stay healthy.
-      hours: when to proceed, so that it pauses at night; see canary.
+      weights: the number of new tasks in each step, as increasing percentages of the replicas.
+      hold: how long a step lasts. While the probe fails, it lasts up to five times as long.
+      check: a probe that runs at the end of each step; see canary.
+      max_bad: how many times the probe may fail during the whole rollout.
+      order: how to replace tasks that remain after the last step. None uses the order set
+        in rollout().
+      monitor: how long each new task must stay healthy.
+      hours: when the rollout may proceed; see canary.
     """
     if hours:
         r.pause("0s", during = hours)
-    bad = 0
-    for w in weights:
-        done = r.surge("canary", "%d%%" % w)
-        done = r.wait_healthy("canary", min_healthy = monitor) if done.ok else done
-        if not done.ok:
-            return r.fail("rollback", "at %d%%: %s" % (w, done.reason))
-        for _ in range(5):  # until the probe is good
+    failed_checks = 0
+    for weight in weights:
+        percent = "%d%%" % weight
+        started = r.surge("canary", percent)
+        if not started.ok:
+            return r.fail("rollback", "at %s: %s" % (percent, started.reason))
+        healthy = r.wait_healthy("canary", min_healthy = monitor)
+        if not healthy.ok:
+            return r.fail("rollback", "at %s: %s" % (percent, healthy.reason))
+        for _ in range(5):
             r.pause(hold, during = hours)
             if not check or r.check(check).ok:
                 break
-            bad += 1
-            if bad > max_bad:
-                return r.fail("rollback", "at %d%% the probe was bad for the %d. time" % (w, bad))
-    done = r.adopt("canary")
-    return _rest(r, done, "25%", order, monitor, hours) if done.ok else r.fail("rollback", done.reason)
+            failed_checks += 1
+            if failed_checks > max_bad:
+                return r.fail("rollback", "at %s the probe was bad for the %d. time" % (percent, failed_checks))
+    return _finish_canary(r, "25%", order, monitor, hours)
 
 def one_zone_at_a_time(
         r,
@@ -163,27 +174,30 @@ def one_zone_at_a_time(
         monitor = "30s",
         first = [],
         check = None):
-    """Replaces all tasks of a zone at once, zone by zone.
+    """Updates one zone after another, replacing all tasks in a zone at once.
 
     Args:
       r: the rollout; see `orch doc r`.
-      key: node key that identifies the zone: node.labels.NAME, node.hostname, ...
-      delay: pause between two zones.
-      order: "start-first" or "stop-first"; None means that of rollout().
-      monitor: how long a new task must stay healthy.
-      first: zones to start with, in this order: ["a"]. The others follow by name.
-      check: a probe that must be good repeatedly after each zone; see canary.
+      key: the node key that identifies a zone, such as node.labels.NAME or node.hostname.
+      delay: how long to wait between zones.
+      order: "start-first" or "stop-first". None uses the order set in rollout().
+      monitor: how long each new task must stay healthy.
+      first: the zones to update first, in order, such as ["a"]. The others follow by name.
+      check: a probe that must pass several times after each zone; see canary.
     """
-    zones, others, wrong = _groups(r, key, first)
-    if wrong:
-        return r.fail("rollback", wrong)
-    for i, zone in enumerate(zones + others):
-        if i and time.parse_duration(delay):
+    first_zones, other_zones, error = _split_groups(r, key, first)
+    if error:
+        return r.fail("rollback", error)
+    for i, zone in enumerate(first_zones + other_zones):
+        if i > 0 and time.parse_duration(delay):
             r.pause(delay)
-        done = _replace(r, zone, order, monitor)
-        done = r.analyze(check) if done.ok and check else done
-        if not done.ok:
-            return r.fail("rollback", done.reason)
+        replaced = _replace(r, zone, order, monitor)
+        if not replaced.ok:
+            return r.fail("rollback", replaced.reason)
+        if check:
+            checked = r.analyze(check)
+            if not checked.ok:
+                return r.fail("rollback", checked.reason)
     return r.succeed()
 
 def rings(
@@ -196,36 +210,41 @@ def rings(
         order = None,
         monitor = "10s",
         hours = None):
-    """Updates nodes ring by ring: first a few that matter less, at last all others.
+    """Updates nodes ring by ring, starting with the least important ones.
 
-    The ring of a task is that of the node that it runs on when the rollout starts. So it
-    suits global services, and others whose tasks stay on their nodes.
+    A task belongs to the ring of the node that it runs on when the rollout starts. This
+    suits global services, and other services whose tasks stay on their nodes.
 
     Args:
       r: the rollout; see `orch doc r`.
-      first: the first rings, in this order: ["canary", "early"]. All other nodes are the last.
-      key: node key that identifies the ring.
-      bake: how long the tasks of each ring must stay healthy, also of the last one.
-      check: a probe that must be good repeatedly after each ring's bake; see canary.
-      parallelism: number of tasks replaced at the same time within a ring.
-      order: "start-first" or "stop-first"; None means that of rollout().
-      monitor: how long a new task must stay healthy before the next batch.
-      hours: when to proceed; see canary.
+      first: the rings to update first, in order, such as ["canary", "early"]. All other nodes
+        form the last ring.
+      key: the node key that identifies a ring.
+      bake: how long the tasks in each ring must stay healthy, including the last ring.
+      check: a probe that must pass several times after each ring has baked; see canary.
+      parallelism: how many tasks in a ring to replace at a time.
+      order: "start-first" or "stop-first". None uses the order set in rollout().
+      monitor: how long each new task must stay healthy before the next batch starts.
+      hours: when the rollout may proceed; see canary.
     """
-    early, others, wrong = _groups(r, key, first)
-    if wrong:
-        return r.fail("rollback", wrong)
+    first_rings, other_rings, error = _split_groups(r, key, first)
+    if error:
+        return r.fail("rollback", error)
+    last_ring = [slot for ring in other_rings for slot in ring]
     if hours:
         r.pause("0s", during = hours)
-    for ring in early + [[slot for group in others for slot in group]]:
+    for ring in first_rings + [last_ring]:
         for batch in r.batches(parallelism, slots = ring):
-            done = _replace(r, batch, order, monitor, hours = hours)
-            if not done.ok:
-                return r.fail("rollback", done.reason)
-        done = r.wait_healthy(ring, min_healthy = bake, during = hours)
-        done = r.analyze(check) if done.ok and check else done
-        if not done.ok:
-            return r.fail("rollback", done.reason)
+            replaced = _replace(r, batch, order, monitor, hours = hours)
+            if not replaced.ok:
+                return r.fail("rollback", replaced.reason)
+        healthy = r.wait_healthy(ring, min_healthy = bake, during = hours)
+        if not healthy.ok:
+            return r.fail("rollback", healthy.reason)
+        if check:
+            checked = r.analyze(check)
+            if not checked.ok:
+                return r.fail("rollback", checked.reason)
     return r.succeed()
 
 def all_at_once(r, order = None, monitor = "10s"):
@@ -233,8 +252,37 @@ def all_at_once(r, order = None, monitor = "10s"):
 
     Args:
       r: the rollout; see `orch doc r`.
-      order: "start-first" or "stop-first"; None means that of rollout().
-      monitor: how long a new task must stay healthy.
+      order: "start-first" or "stop-first". None uses the order set in rollout().
+      monitor: how long each new task must stay healthy.
     """
-    done = _replace(r, r.slots(), order, monitor)
-    return r.succeed() if done.ok else r.fail("rollback", done.reason)
+    replaced = _replace(r, r.slots(), order, monitor)
+    if not replaced.ok:
+        return r.fail("rollback", replaced.reason)
+    return r.succeed()
+
+def _replace(r, slots, order, monitor, max_failed = 0, hours = None):
+    """Replaces the tasks in the slots, waits until they are healthy, and returns the result."""
+    replaced = r.replace(slots, order = order)
+    if not replaced.ok:
+        return replaced
+    return r.wait_healthy(slots, min_healthy = monitor, max_failed = max_failed, during = hours)
+
+def _finish_canary(r, parallelism, order, monitor, hours):
+    """Keeps the canaries, replaces the remaining tasks in batches, and ends the rollout."""
+    adopted = r.adopt("canary")
+    if not adopted.ok:
+        return r.fail("rollback", adopted.reason)
+    remaining = [slot for slot in r.slots() if slot not in adopted.slots]
+    for batch in r.batches(parallelism, slots = remaining):
+        replaced = _replace(r, batch, order, monitor, hours = hours)
+        if not replaced.ok:
+            return r.fail("rollback", replaced.reason)
+    return r.succeed()
+
+def _split_groups(r, key, first):
+    """Groups the slots by a node key. Returns the groups named in first, the others, and an error or None."""
+    groups = r.groups(key)
+    unknown = [name for name in first if name not in groups]
+    if unknown:
+        return [], [], "no task runs where %s is %s: it is %s" % (key, " or ".join(unknown), ", ".join(groups))
+    return [groups[name] for name in first], [groups[name] for name in groups if name not in first], None

@@ -1,20 +1,12 @@
-"""Strategies that decide how many requests the new version gets.
+"""Strategies that control how many requests the new version receives.
 
     load("@orch//traffic.star", "weighted_canary")
     web = service("web", image = "web:2", replicas = 10, ports = [port(80, publish = 80)],
         update = rollout(strategy = weighted_canary, params = {"weights": [5, 25, 50]}))
 
-They apply to requests through published ports. Other services on the networks of the
-service reach both versions.
+They only control requests through published ports. Other services on the same networks
+reach both versions.
 """
-
-def _all(r, name):
-    """Brings a surge to all tasks, gives it all requests, and makes it the service's own."""
-    done = r.surge(name, "100%")
-    done = r.wait_healthy(name) if done.ok else done
-    done = r.traffic(new = 100) if done.ok else done
-    done = r.adopt(name) if done.ok else done
-    return r.succeed() if done.ok else r.fail("rollback", done.reason)
 
 def weighted_canary(
         r,
@@ -26,38 +18,43 @@ def weighted_canary(
         p90 = 0.25,
         least = 100,
         promote = False):
-    """Gives the new version more and more requests while it does as well as the old one.
+    """Shifts requests to the new version in steps, as long as it performs as well as the old one.
 
-    In each step, probe.compare judges both versions by the same time: error rate and
-    latency. `orch doc probe.compare` explains the test.
+    Each step compares the error rate and the latency of both versions over the same period.
+    `orch doc probe.compare` explains the comparison.
 
     Args:
       r: the rollout; see `orch doc r`.
-      weights: increasing percentages of the requests, one for each step; then come all.
-        As many new tasks run beside the old ones: 25 starts a quarter of the replicas.
-      interval: how long the requests of a sample are counted; 5s to 5m.
-      samples: number of samples in each step.
-      max_bad: how many samples of a step may be bad.
-      error_rate: how much higher the fraction of failed requests may be; None ignores it.
-      p90: by what part the 90th percentile of the latency may be higher; None ignores it.
-      least: number of requests to each version that a sample needs: with fewer it is bad.
-      promote: wait for an operator's `orch rollout promote` before the last step.
+      weights: the share of the requests in each step, as increasing percentages. A final step
+        shifts the rest. New tasks start in proportion: 25 starts a quarter of the replicas.
+      interval: how long each sample counts requests, from 5s to 5m.
+      samples: how many samples to take in each step.
+      max_bad: how many samples may fail in each step.
+      error_rate: how much higher the fraction of failed requests may be. None ignores errors.
+      p90: how much higher the 90th percentile of the latency may be, where 0.25 is 25%.
+        None ignores latency.
+      least: how many requests each version must receive for a sample to pass.
+      promote: whether to wait for `orch rollout promote` before the final step.
     """
     if weights != sorted(weights):
         return r.fail("rollback", "weights must increase, unlike %s" % weights)
-    compare = probe.compare(error_rate = error_rate, p90 = p90, window = interval, least = least)
-    done = r.traffic(new = 0)
+    comparison = probe.compare(error_rate = error_rate, p90 = p90, window = interval, least = least)
+    isolated = r.traffic(new = 0)
+    if not isolated.ok:
+        return r.fail("rollback", _at(weights[0], isolated.reason) if weights else isolated.reason)
     for weight in weights:
-        done = r.surge("canary", "%d%%" % weight) if done.ok else done
-        done = r.wait_healthy("canary") if done.ok else done
-        done = r.traffic(new = weight) if done.ok else done
-        if done.ok:
-            r.pause(interval)  # until there are requests to judge by
-            done = r.analyze(compare, interval = interval, count = samples, fail_limit = max_bad)
-        if not done.ok:
-            return r.fail("rollback", "at %d%%: %s" % (weight, done.reason))
-    done = r.wait_signal("promote") if done.ok and promote else done
-    return _all(r, "canary") if done.ok else r.fail("rollback", done.reason)
+        shifted = _shift_traffic(r, "canary", weight)
+        if not shifted.ok:
+            return r.fail("rollback", _at(weight, shifted.reason))
+        r.pause(interval)  # the first sample needs requests to compare
+        compared = r.analyze(comparison, interval = interval, count = samples, fail_limit = max_bad)
+        if not compared.ok:
+            return r.fail("rollback", _at(weight, compared.reason))
+    if promote:
+        promoted = r.wait_signal("promote")
+        if not promoted.ok:
+            return r.fail("rollback", promoted.reason)
+    return _switch_over(r, "canary")
 
 def dark_launch(
         r,
@@ -71,42 +68,89 @@ def dark_launch(
         error_rate = 0.01,
         p90 = 0.25,
         least = 100):
-    """Starts new tasks that get no requests, checks them, and then adopts or drops them.
+    """Starts new tasks that serve no clients, checks them, and then adopts or drops them.
 
-    With mirror, they get copies of requests; clients only see the old version's responses.
-    After bake, probe.compare judges both versions by the copied requests of the last five
-    minutes: error rate and latency.
+    With mirror, the new tasks receive copies of requests, while clients only see the old
+    version's responses. After the bake time, probe.compare compares the error rate and the
+    latency of both versions, using up to five minutes of mirrored requests.
 
     Args:
       r: the rollout; see `orch doc r`.
-      count: number of new tasks to check, 2 or "10%".
-      bake: how long they must stay healthy.
-      check: a probe that must be good repeatedly; probe.exec runs a command in such a task.
-        Pass it in a function of your own: see canary.
-      promote: wait for an operator's `orch rollout promote`.
-      adopt: start the other new tasks, too, and give them all requests at once. False: stop
-        them; the rollout ends as rolled back, as the old version stays.
-      mirror: percentage of the requests that are copied, 10 or "10%": not more than the new
-        tasks can serve. It needs a route, or a published port of protocol "http".
-      methods: which requests are copied, ["GET", "POST"]; [] means those that change nothing.
-      error_rate: how much higher the fraction of failed requests may be; None ignores it.
-      p90: by what part the 90th percentile of the latency may be higher; None ignores it.
-      least: number of copied requests that the comparison needs: with fewer it is bad.
+      count: how many new tasks to check, such as 2 or "10%".
+      bake: how long the new tasks must stay healthy.
+      check: a probe that must pass several times; see canary. probe.exec runs its command
+        in one of the new tasks.
+      promote: whether to wait for `orch rollout promote` after the checks.
+      adopt: True starts the remaining new tasks and switches all requests to the new version.
+        False stops the new tasks, and the rollout ends as rolled back.
+      mirror: the percentage of requests to copy, such as 10 or "10%". Keep it within what the
+        new tasks can serve. It requires a route, or a published port with protocol "http".
+      methods: the HTTP methods to mirror, such as ["GET", "POST"]. [] mirrors read-only ones.
+      error_rate: how much higher the fraction of failed requests may be. None ignores errors.
+      p90: how much higher the 90th percentile of the latency may be, where 0.25 is 25%.
+        None ignores latency.
+      least: how many requests must be mirrored for the comparison to pass.
     """
-    done = r.traffic(new = 0)
-    done = r.surge("dark", count) if done.ok else done
+    isolated = r.traffic(new = 0)
+    if not isolated.ok:
+        return r.fail("rollback", isolated.reason)
+    started = r.surge("dark", count)
+    if not started.ok:
+        return r.fail("rollback", started.reason)
     if mirror:
-        done = r.wait_healthy("dark") if done.ok else done
-        done = r.traffic(new = 0, mirror = mirror, methods = methods) if done.ok else done
-    done = r.wait_healthy("dark", min_healthy = bake) if done.ok else done
-    if mirror and done.ok:
+        mirrored = _mirror_traffic(r, "dark", mirror, methods)
+        if not mirrored.ok:
+            return r.fail("rollback", mirrored.reason)
+    healthy = r.wait_healthy("dark", min_healthy = bake)
+    if not healthy.ok:
+        return r.fail("rollback", healthy.reason)
+    if mirror:
         window = max(min(time.parse_duration(bake), 5 * time.minute), 5 * time.second)
-        done = r.check(probe.compare(error_rate = error_rate, p90 = p90, window = window, least = least))
-    done = r.analyze(check) if done.ok and check else done
-    done = r.wait_signal("promote") if done.ok and promote else done
-    if not done.ok:
-        return r.fail("rollback", done.reason)
+        compared = r.check(probe.compare(error_rate = error_rate, p90 = p90, window = window, least = least))
+        if not compared.ok:
+            return r.fail("rollback", compared.reason)
+    if check:
+        checked = r.analyze(check)
+        if not checked.ok:
+            return r.fail("rollback", checked.reason)
+    if promote:
+        promoted = r.wait_signal("promote")
+        if not promoted.ok:
+            return r.fail("rollback", promoted.reason)
     if adopt:
-        return _all(r, "dark")
-    done = r.drop("dark")
-    return r.fail("rollback", "the new version passed its dark launch" if done.ok else done.reason)
+        return _switch_over(r, "dark")
+    dropped = r.drop("dark")
+    if not dropped.ok:
+        return r.fail("rollback", dropped.reason)
+    return r.fail("rollback", "the new version passed its dark launch")
+
+def _shift_traffic(r, surge, percent):
+    """Scales a surge to a percentage of the replicas, sends it that share of the requests, and returns the result."""
+    started = r.surge(surge, "%d%%" % percent)
+    if not started.ok:
+        return started
+    healthy = r.wait_healthy(surge)
+    if not healthy.ok:
+        return healthy
+    return r.traffic(new = percent)
+
+def _mirror_traffic(r, surge, percent, methods):
+    """Sends copies of requests to a surge once it is healthy, and returns the result."""
+    healthy = r.wait_healthy(surge)
+    if not healthy.ok:
+        return healthy
+    return r.traffic(new = 0, mirror = percent, methods = methods)
+
+def _switch_over(r, surge):
+    """Shifts all requests to a surge, keeps its tasks in place of the old ones, and ends the rollout."""
+    shifted = _shift_traffic(r, surge, 100)
+    if not shifted.ok:
+        return r.fail("rollback", shifted.reason)
+    adopted = r.adopt(surge)
+    if not adopted.ok:
+        return r.fail("rollback", adopted.reason)
+    return r.succeed()
+
+def _at(weight, reason):
+    """Adds the step that failed to the reason for a failure."""
+    return "at %d%%: %s" % (weight, reason)

@@ -2,6 +2,7 @@ package playtest
 
 import (
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +11,8 @@ import (
 )
 
 // The library's tests also serve as its manual: each strategy has some, also with
-// leaders that die, and together they cover all of its lines.
+// leaders that die, and together they cover all of its lines. The exceptions only pass on
+// the failure of an op. A simulation can't fail every op, so eval's TestLibraryStops does.
 func TestLibrary(t *testing.T) {
 	passed := map[string]bool{}
 	cover := &eval.Coverage{}
@@ -38,9 +40,12 @@ func TestLibrary(t *testing.T) {
 			t.Errorf("%s isn't covered: %v", name, files)
 		}
 	}
+	passesOnFailure := regexp.MustCompile(`^( +if not \w+\.ok:)? +return ([a-z]+|.*\.reason\)*)$`)
 	for _, f := range files {
-		if len(f.Missed) > 0 {
-			t.Errorf("no test reaches %s: %v", f.File, f.Missed)
+		for _, m := range f.Missed {
+			if !passesOnFailure.MatchString(strings.Join(m.Text, "")) {
+				t.Errorf("no test reaches %s: %v", f.File, m)
+			}
 		}
 	}
 }
