@@ -2,7 +2,6 @@ package agent
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 
 	"orch/agent/backup/freeze"
@@ -15,17 +14,13 @@ func newWatchdog(cfg Config) *freeze.Watchdog {
 	return &freeze.Watchdog{Dir: filepath.Join(cfg.Dir, "frozen"), Args: []string{cfg.Cluster, cfg.Dir}}
 }
 
-// IsWatchdog reports whether args (os.Args) are those of a watchdog.
-func IsWatchdog(args []string) bool { return freeze.Is(args) }
-
-// WatchdogMain runs a watchdog and does not return. A program that runs an Agent must call it first in main if
-// IsWatchdog returns true.
-func WatchdogMain() {
-	freeze.Main(func() ([]freeze.Runtime, error) {
-		if len(os.Args) != 4 {
+// WatchdogMain is the main function of child.Watchdog.
+func WatchdogMain(args []string) error {
+	return freeze.Main(func() ([]freeze.Runtime, error) {
+		if len(args) != 2 {
 			return nil, errors.New("only the agent starts the watchdog")
 		}
-		cfg := Config{Cluster: os.Args[2], Dir: os.Args[3]}
+		cfg := Config{Cluster: args[0], Dir: args[1]}
 		containers, dockerError := docker.New(docker.Config{Cluster: cfg.Cluster})
 		processes, err := newProcessRuntime(cfg)
 		return []freeze.Runtime{containers, processes}, errors.Join(dockerError, err)

@@ -24,6 +24,7 @@ import (
 var may = map[string][]string{
 	"internal/atomicfile":   {},
 	"internal/bytesize":     {},
+	"internal/child":        {},
 	"internal/imagearchive": {},
 	"internal/dockerlogin":  {},
 	"internal/htpasswd":     {},
@@ -247,7 +248,7 @@ var may = map[string][]string{
 	"agent/dataplane/proxy": {
 		"engine/api", "engine/api/apiconnect", "agent/dataplane/ingress", "agent/dataplane/relay",
 		"agent/dataplane/meshrelay", "agent/dataplane/dns", "agent/dataplane/sockets", "agent/dataplane/accesslog",
-		"agent/dataplane/tracing", "agent/detached", "agent/task", "internal/unixsocket",
+		"agent/dataplane/tracing", "agent/task", "internal/unixsocket",
 	},
 	"agent/dataplane/pump":      {},
 	"agent/dataplane/relay":     {},
@@ -255,8 +256,7 @@ var may = map[string][]string{
 	"agent/dataplane/sockets":   {},
 	"agent/dataplane/tracing":   {"engine/api", "agent/dataplane/accesslog"},
 	"agent/dataplane/vip":       {"engine/api"},
-	"agent/dataplane/wireguard": {"engine/api", "agent/detached"},
-	"agent/detached":            {},
+	"agent/dataplane/wireguard": {"engine/api"},
 	"agent/runtime/docker": {
 		"engine/api", "agent/task", "agent/runtime/taskfiles", "agent/runtime/proctree", "agent/tunnel/taskcopy",
 		"internal/dockerlogin", "agent/session/engines", "agent/image", "agent/image/clean",
@@ -272,7 +272,7 @@ var may = map[string][]string{
 	"agent/logs/logfile":    {"agent/task"},
 	"agent/logs/logfilter":  {"engine/api", "agent/task"},
 	"agent/runtime/process": {
-		"engine/api", "agent/task", "agent/runtime/taskfiles", "agent/detached", "agent/logs/logfile",
+		"engine/api", "agent/task", "agent/runtime/taskfiles", "agent/logs/logfile",
 		"agent/runtime/proctree", "agent/tunnel/taskcopy",
 	},
 	"agent/runtime/proctree":   {},
@@ -334,7 +334,7 @@ var shared = []string{"internal/wake", "internal/timeline", "internal/post", "in
 // basic packages may be imported by all, like the standard library; impureImports has the exceptions.
 var basic = []string{
 	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span",
-	"internal/shellwords", "internal/textfile",
+	"internal/child", "internal/shellwords", "internal/textfile",
 }
 
 // roots may import anything: nothing is above them.
@@ -431,6 +431,7 @@ var impureImports = map[string]string{
 	"context":                  "a decision takes no time",
 	"unsafe":                   "values need no tricks",
 	"orch/internal/atomicfile": "a decision depends on nothing outside",
+	"orch/internal/child":      "a decision depends on nothing outside",
 	"orch/internal/sizelimit":  "a decision depends on nothing outside",
 	"orch/internal/wake":       "a decision takes no time",
 }

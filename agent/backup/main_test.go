@@ -6,14 +6,10 @@ import (
 
 	"orch/agent/backup/localcopy"
 	"orch/agent/runtime/process"
+	"orch/internal/child"
 )
 
 func TestMain(m *testing.M) {
-	if process.IsShim(os.Args) {
-		process.ShimMain()
-	}
-	if localcopy.Is(os.Args) {
-		localcopy.Main()
-	}
+	child.Dispatch(child.Table{child.Shim: process.ShimMain, child.LocalCopy: localcopy.Main})
 	os.Exit(m.Run())
 }

@@ -13,13 +13,12 @@ import (
 
 	"orch/agent/dataplane/proxy"
 	"orch/engine/api"
+	"orch/internal/child"
 	"orch/internal/unixsocket"
 )
 
 func TestMain(m *testing.M) {
-	if proxy.Is(os.Args) {
-		proxy.Main(nobody{})
-	}
+	child.Dispatch(child.Table{child.Proxy: func(args []string) error { return proxy.Main(nobody{}, args) }})
 	os.Exit(m.Run())
 }
 

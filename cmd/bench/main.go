@@ -30,12 +30,12 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"orch/agent/dataplane/proxy"
 	"orch/cmd/bench/cluster"
 	"orch/cmd/bench/network"
 	"orch/cmd/bench/scale"
 	"orch/cmd/internal/daemon"
 	"orch/internal/bytesize"
+	"orch/internal/child"
 	"orch/playbooks/eval"
 )
 
@@ -58,23 +58,10 @@ type bench struct {
 }
 
 func main() {
-	if eval.IsChild(os.Args) {
-		eval.ChildMain(eval.Program{})
-	}
-	if proxy.Is(os.Args) {
-		daemon.ProxyMain()
-	}
-	if network.IsChild(os.Args) {
-		network.ChildMain()
-		return
-	}
-	if scale.IsChild(os.Args) {
-		if err := scale.ChildMain(); err != nil {
-			fmt.Fprintln(os.Stderr, "bench:", err)
-			os.Exit(1)
-		}
-		return
-	}
+	child.Dispatch(child.Table{
+		child.Eval: eval.Program{}.EvalMain, child.Strategy: eval.StrategyMain, child.Proxy: daemon.ProxyMain,
+		network.Backend: network.BackendMain, network.Ingress: network.IngressMain, scale.Kind: scale.ChildMain,
+	})
 	orch := flag.String("orch", "bin/orch", "the binary to measure")
 	baseline := flag.String("baseline", firstRelease, "an older orch to compare with: a commit, or a binary")
 	rounds := flag.Int("rounds", 0, "rounds, of which the median counts "+

@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"orch/agent/detached"
 	"orch/cmd/internal/socket"
 	"orch/engine/membership/datadir"
+	"orch/internal/child"
 )
 
 // Each run gets a new cluster, because nothing of an earlier one can be reused safely. Its release may have another
@@ -103,7 +103,7 @@ func detachedProcesses(home string) (pids []int) {
 	for _, file := range files {
 		line, _ := os.ReadFile(file) // empty if it has exited
 		args := strings.Split(string(line), "\x00")
-		if (detached.Is(args, "orch-proxy") || detached.Is(args, "orch-shim")) && strings.HasPrefix(args[2], home+"/") {
+		if (child.Proxy.Is(args) || child.Shim.Is(args)) && strings.HasPrefix(args[2], home+"/") {
 			if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file))); err == nil {
 				pids = append(pids, pid)
 			}

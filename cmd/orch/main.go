@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -18,21 +19,36 @@ import (
 	"orch/cmd/internal/term"
 	"orch/cmd/orch/cluster"
 	"orch/cmd/orch/language"
+	"orch/internal/child"
 	"orch/playbooks/eval"
 )
 
 func main() {
-	closeOnExec()
+	child.CloseOnExec()
 	clients.TakeContextData()
-	os.Args, language.InChild = eval.Bound(os.Args)
-	// The following are child processes of orch. They start without building the commands.
-	if eval.IsChild(os.Args) {
-		eval.ChildMain(language.Program())
-		return
+	child.Dispatch(children())
+	commandMain()
+}
+
+// children returns the table of orch's child processes.
+func children() child.Table {
+	p := language.Program()
+	t := child.Table{
+		child.Eval:     p.EvalMain,
+		child.Check:    p.CheckMain,
+		child.Session:  p.SessionMain,
+		child.Strategy: eval.StrategyMain,
+		child.Bounded: eval.BoundedMain(func() {
+			language.InChild = true
+			commandMain()
+		}),
 	}
-	if runNodeChild() {
-		return
-	}
+	maps.Copy(t, nodeChildren)
+	return t
+}
+
+// commandMain runs the command in os.Args and exits.
+func commandMain() {
 	if len(os.Args) > 1 && os.Args[1] == "eval" {
 		debug.SetGCPercent(800) // a short process: time matters more than memory
 	}

@@ -2,8 +2,7 @@
 
 package main
 
-// closeOnExec has nothing to do: only a node starts processes that outlive the command.
-func closeOnExec() {}
+import "orch/internal/child"
 
-// runNodeChild reports false: agents run on Linux.
-func runNodeChild() bool { return false }
+// nodeChildren is empty, because agents run on Linux.
+var nodeChildren child.Table

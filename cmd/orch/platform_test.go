@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,13 +14,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/internal/clients"
+	"orch/internal/child"
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "orch-") { // a child that evaluates a playbook
-		main()
-	}
+	child.Dispatch(children())
 	os.Exit(m.Run())
+}
+
+// Other versions of orch start and find children by these names, and operators see them in ps.
+func TestChildrenKeepTheirNames(t *testing.T) {
+	require.ElementsMatch(t, []child.Kind{
+		"orch-shim", "orch-proxy", "orch-mesh", "orch-freezer", "orch-copier", "orch-snapshot", "orch-cp",
+		"orch-eval-child", "orch-check-child", "orch-strategy-child", "orch-session-child", "orch-bounded-child",
+	}, slices.Collect(maps.Keys(children())))
 }
 
 // linuxOnly lists packages that the program for macOS may not link, with those below them.

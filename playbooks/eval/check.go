@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
+	"os"
 	"strings"
 	"time"
 
 	"go.starlark.net/syntax"
+
+	"orch/internal/child"
 )
 
 // Unsaved is a playbook or module that is being edited.
@@ -33,7 +35,7 @@ func (s Sandbox) Check(ctx context.Context, u Unsaved) ([]Diagnostic, error) {
 		src.Close()
 	}
 	s.MaxTime += time.Second // the child knows where it was, so it should notice first
-	out, err := s.ask(ctx, checkArg, question, root)
+	out, err := s.ask(ctx, child.Check, question, root)
 	var limit *Error
 	if errors.As(err, &limit) {
 		return limit.Diagnostics, nil
@@ -51,17 +53,18 @@ type checkQuestion struct {
 	MaxTime time.Duration
 }
 
-func checkChild(p Program, args []string, in io.Reader, out io.Writer) error {
+// CheckMain is the main function of child.Check, which Sandbox.Check starts.
+func (p Program) CheckMain(args []string) error {
 	memory, _, err := boundChild(args)
 	if err != nil {
 		return err
 	}
 	var q checkQuestion
-	if err := json.NewDecoder(in).Decode(&q); err != nil {
+	if err := json.NewDecoder(os.Stdin).Decode(&q); err != nil {
 		return err
 	}
 	o := Options{Path: q.Path, Program: p, Unsaved: q.Texts, MaxTime: q.MaxTime, MaxMemory: memory}
-	return json.NewEncoder(out).Encode(check(context.Background(), o))
+	return json.NewEncoder(os.Stdout).Encode(check(context.Background(), o))
 }
 
 // check returns the errors and warnings of the module at o.Path.

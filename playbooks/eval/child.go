@@ -12,34 +12,23 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/internal/child"
 )
 
-// children are the main functions of the children, by their first argument.
-var children = map[string]func(p Program, args []string, in io.Reader, out io.Writer) error{
-	childArg: child, checkArg: checkChild, workerArg: workerMain, sessionArg: sessionChild,
+// limitedChild prepares a child that has limits for its memory and time, and none of this process's environment.
+func limitedChild(ctx context.Context, kind child.Kind, memory uint64, limit time.Duration) *child.Process {
+	p := child.Command(ctx, kind, fmt.Sprint(memory), limit.String())
+	p.Cmd.Env, p.Cmd.WaitDelay = []string{"GOTRACEBACK=none", "GOMAXPROCS=2"}, time.Second
+	return p
 }
 
-// IsChild reports whether args are those of a child of Sandbox, Worker or Session.
-func IsChild(args []string) bool {
-	return len(args) > 1 && children[args[1]] != nil
-}
-
-// ChildMain is the main function of a child: it limits its own memory, answers the
-// questions on stdin on stdout, and exits.
-func ChildMain(p Program) {
-	if err := children[os.Args[1]](p, os.Args[2:], os.Stdin, os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	os.Exit(0)
-}
-
-func child(p Program, args []string, in io.Reader, out io.Writer) error {
+// EvalMain is the main function of child.Eval, which Sandbox.Evaluate starts.
+func (p Program) EvalMain(args []string) error {
 	memory, limit, err := boundChild(args)
 	if err != nil {
 		return err
 	}
-	question, err := io.ReadAll(in)
+	question, err := io.ReadAll(os.Stdin)
 	if err != nil {
 		return err
 	}
@@ -77,12 +66,11 @@ func child(p Program, args []string, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	_, err = out.Write(text)
+	_, err = os.Stdout.Write(text)
 	return err
 }
 
-// boundChild limits the memory of this process, a child of Sandbox, and returns its
-// limits.
+// boundChild limits the memory of this process, which limitedChild prepared, and returns its limits.
 func boundChild(args []string) (memory uint64, limit time.Duration, err error) {
 	if len(args) != 2 {
 		return 0, 0, errors.New("a child needs two arguments: BYTES DURATION")

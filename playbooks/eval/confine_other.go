@@ -2,10 +2,7 @@
 
 package eval
 
-import (
-	"os"
-	"os/exec"
-)
+import "os"
 
 // limitMemory limits the memory of this process, a child, and ends it with its parent. macOS has no limit that covers
 // Go's heap, and no signal for the death of a parent, so the child watches both itself.
@@ -16,5 +13,3 @@ func limitMemory(bytes uint64) error {
 	go watchParent(os.Getppid())
 	return nil
 }
-
-func start(cmd *exec.Cmd) (done func(), err error) { return func() {}, cmd.Start() }

@@ -2,47 +2,32 @@ package eval
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/internal/child"
 	"orch/internal/sizelimit"
 )
 
 // Sandbox evaluates bundles in child processes of the running program, so that a
 // playbook which takes too much memory or time ends only its child. The program's
-// main must start with
-//
-//	if eval.IsChild(os.Args) { eval.ChildMain(program) }
-//
-// The zero value is ready for use.
+// main must dispatch child.Eval and child.Check. The zero value is ready for use.
 type Sandbox struct {
 	MaxTime time.Duration // time limit, after which a child is killed; 0: 10 s
 	// MaxMemory limits a child's data (RLIMIT_DATA), in bytes; 0: 512 MiB.
 	// On systems without such a limit, the child monitors its own memory.
 	MaxMemory uint64
 }
-
-// The hidden first arguments of the children of Sandbox, Worker and Session.
-const (
-	childArg   = "orch-eval-child"
-	checkArg   = "orch-check-child"
-	workerArg  = "orch-strategy-child"
-	sessionArg = "orch-session-child"
-)
-
-// maxAnswer limits the size of a child's answer, in bytes.
-const maxAnswer = 256 << 20
 
 // answer is the second part of a child's answer, after the spec.
 type answer struct {
@@ -69,44 +54,26 @@ func (s Sandbox) Evaluate(
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot evaluate the bundle: %w", err)
 	}
-	out, err := s.ask(ctx, childArg, question, bundle.GetRoot())
+	out, err := s.ask(ctx, child.Eval, question, bundle.GetRoot())
 	if err != nil {
 		return nil, nil, err
 	}
 	return decodeAnswer(out)
 }
 
-// ask returns the answer of a child to a question. arg is the child's kind; root names
-// the playbook in errors about the limits.
-func (s Sandbox) ask(ctx context.Context, arg string, question []byte, root string) ([]byte, error) {
-	limit, memory := s.MaxTime, s.MaxMemory
-	if limit == 0 {
-		limit = DefaultMaxTime
-	}
-	if memory == 0 {
-		memory = DefaultMaxMemory
-	}
+// ask returns the answer of a child to a question. root names the playbook in errors about the limits.
+func (s Sandbox) ask(ctx context.Context, kind child.Kind, question []byte, root string) ([]byte, error) {
+	limit, memory := cmp.Or(s.MaxTime, DefaultMaxTime), cmp.Or(s.MaxMemory, DefaultMaxMemory)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errTooLong)
 	defer cancel()
-	self, err := executable()
-	if err != nil {
+	var out bytes.Buffer // the child builds its answer in memory, so its own limit bounds the size
+	p := limitedChild(ctx, kind, memory, limit)
+	p.Cmd.Stdin, p.Cmd.Stdout = bytes.NewReader(question), &out
+	if err := p.Start(); err != nil {
 		return nil, fmt.Errorf("cannot start the evaluation: %w", err)
 	}
-	cmd := exec.CommandContext(ctx, self, arg, fmt.Sprint(memory), limit.String())
-	cmd.Env = []string{"GOTRACEBACK=none", "GOMAXPROCS=2"}
-	cmd.Dir = "/"
-	cmd.Stdin = bytes.NewReader(question)
-	out, errs := &capped{max: maxAnswer}, &capped{max: 16 << 10}
-	cmd.Stdout, cmd.Stderr = out, errs
-	cmd.WaitDelay = time.Second
-	done, err := start(cmd)
-	if err != nil {
-		return nil, fmt.Errorf("cannot start the evaluation: %w", err)
-	}
-	err = cmd.Wait()
-	done()
-	if err != nil {
-		return nil, childError(ctx, err, errs.String(), memory, limit, root)
+	if err := p.Wait(); err != nil {
+		return nil, childError(ctx, err, p.Stderr(), memory, limit, root)
 	}
 	return out.Bytes(), nil
 }
@@ -128,10 +95,6 @@ func childError(ctx context.Context, err error, stderr string, memory uint64, li
 	case strings.Contains(stderr, "stack overflow"):
 		return mistake("the playbook nests values or calls too deeply")
 	}
-	first, _, _ := strings.Cut(strings.TrimSpace(stderr), "\n")
-	if first != "" {
-		err = fmt.Errorf("%w: %s", err, first)
-	}
 	return fmt.Errorf("the evaluation of the playbook ended without a result: %w", err)
 }
 
@@ -151,17 +114,6 @@ func outOfMemory(stderr string) bool {
 		}
 	}
 	return false
-}
-
-// ownProgram is the running program on Linux, even after an upgrade has replaced its file. cmd/e2e/arm64 links in a
-// script that starts the emulator.
-var ownProgram = "/proc/self/exe"
-
-func executable() (string, error) {
-	if _, err := os.Stat(ownProgram); err == nil {
-		return ownProgram, nil
-	}
-	return os.Executable()
 }
 
 // A question consists of the bundle's length (4 bytes, big-endian), the bundle, and
@@ -206,17 +158,4 @@ func decodeAnswer(b []byte) (*api.StackSpec, []string, error) {
 		return nil, a.Warnings, &Error{a.Diagnostics}
 	}
 	return s, a.Warnings, nil
-}
-
-// capped is a buffer of at most max bytes.
-type capped struct {
-	bytes.Buffer
-	max int
-}
-
-func (c *capped) Write(p []byte) (int, error) {
-	if c.Len()+len(p) > c.max {
-		return 0, errors.New("the child's output is too large")
-	}
-	return c.Buffer.Write(p)
 }

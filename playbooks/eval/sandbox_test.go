@@ -11,12 +11,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/internal/child"
 )
 
 func TestMain(m *testing.M) {
-	if IsChild(os.Args) {
-		ChildMain(Program{})
-	}
+	child.Dispatch(child.Table{
+		child.Eval: Program{}.EvalMain, child.Check: Program{}.CheckMain, child.Session: Program{}.SessionMain,
+		child.Strategy: StrategyMain,
+	})
 	if len(os.Args) == 2 && watched[os.Args[1]] != nil {
 		watched[os.Args[1]]()
 	}

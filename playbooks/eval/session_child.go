@@ -33,14 +33,15 @@ type sessionAnswer struct {
 	Ends        bool         // the child ends, as a statement can't be cancelled; with Done
 }
 
-func sessionChild(p Program, args []string, in io.Reader, out io.Writer) error {
+// SessionMain is the main function of child.Session.
+func (p Program) SessionMain(args []string) error {
 	memory, limit, err := boundChild(args)
 	if err != nil {
 		return err
 	}
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
-	questions, answers := json.NewDecoder(in), json.NewEncoder(out)
+	questions, answers := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	questions.UseNumber() // ints stay ints
 	var start sessionStart
 	if err := questions.Decode(&start); err != nil {

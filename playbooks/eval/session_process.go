@@ -7,16 +7,17 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"orch/internal/child"
 )
 
 // Session evaluates statements one after the other, as `orch repl` does. They run in a
 // child process with the limits of an evaluation. If a statement uses the child up, the
 // earlier ones are evaluated again in another, which gives the same values. The
-// program's main must start as for Sandbox. Not safe for concurrent use.
+// program's main must dispatch child.Session. Not safe for concurrent use.
 type Session struct {
 	// Print receives what statements print, and the values of expressions.
 	Print func(text string)
@@ -34,12 +35,10 @@ type Session struct {
 }
 
 type sessionProcess struct {
-	cmd       *exec.Cmd
+	*child.Process
 	questions *json.Encoder
 	in        io.Closer
 	answers   *json.Decoder
-	stderr    *capped
-	done      func()
 }
 
 // StartSession starts a session with the globals of the playbook at a path, or without
@@ -64,7 +63,7 @@ func StartSession(ctx context.Context, path string, params ParamSet) (*Session, 
 func (s *Session) Close() {
 	if s.child != nil {
 		s.child.in.Close()
-		s.child.end()
+		s.child.Wait()
 		s.child = nil
 	}
 }
@@ -87,30 +86,12 @@ func (s *Session) Run(ctx context.Context, text string) error {
 
 // restart starts a child and brings it to where the session is.
 func (s *Session) restart(ctx context.Context) error {
-	self, err := executable()
+	p := limitedChild(context.WithoutCancel(ctx), child.Session, DefaultMaxMemory, s.limit)
+	in, out, err := p.StartWithPipes()
 	if err != nil {
-		return err
-	}
-	p := &sessionProcess{
-		cmd:    exec.Command(self, sessionArg, fmt.Sprint(DefaultMaxMemory), s.limit.String()),
-		stderr: &capped{max: 16 << 10},
-	}
-	p.cmd.Env = []string{"GOTRACEBACK=none", "GOMAXPROCS=2"}
-	p.cmd.Dir = "/"
-	p.cmd.Stderr = p.stderr
-	in, err := p.cmd.StdinPipe()
-	if err != nil {
-		return err
-	}
-	out, err := p.cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	p.in, p.questions, p.answers = in, json.NewEncoder(in), json.NewDecoder(out)
-	if p.done, err = start(p.cmd); err != nil {
 		return fmt.Errorf("cannot start the session: %w", err)
 	}
-	s.child = p
+	s.child = &sessionProcess{Process: p, in: in, questions: json.NewEncoder(in), answers: json.NewDecoder(out)}
 	quiet := func(string) {}
 	if err := s.ask(ctx, s.start, quiet, func(*Result) {}); err != nil {
 		s.Close()
@@ -137,14 +118,14 @@ func (s *Session) ask(ctx context.Context, question any, print func(string), pla
 		case <-answered:
 			return
 		case <-ctx.Done():
-			_ = p.cmd.Process.Signal(os.Interrupt) // fails only if it has ended
+			p.Signal(os.Interrupt)
 		}
 		late := time.NewTimer(2 * endsWithin)
 		defer late.Stop()
 		select {
 		case <-answered:
 		case <-late.C:
-			_ = p.cmd.Process.Kill()
+			p.Signal(os.Kill)
 		}
 	}()
 	for {
@@ -180,18 +161,12 @@ func (s *Session) ask(ctx context.Context, question any, print func(string), pla
 func (s *Session) lost(ctx context.Context, err error) error {
 	p := s.child
 	s.child = nil
-	_ = p.cmd.Process.Kill() // fails only if it has ended
-	if ended := p.end(); ended != nil {
+	p.Signal(os.Kill)
+	if ended := p.Wait(); ended != nil {
 		err = ended
 	}
 	if ctx.Err() != nil {
 		return &Error{[]Diagnostic{{Severity: "error", File: typedName, Message: "interrupted"}}}
 	}
-	return childError(ctx, err, p.stderr.String(), DefaultMaxMemory, s.limit, typedName)
-}
-
-func (p *sessionProcess) end() error {
-	err := p.cmd.Wait()
-	p.done()
-	return err
+	return childError(ctx, err, p.Stderr(), DefaultMaxMemory, s.limit, typedName)
 }

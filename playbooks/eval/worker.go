@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -13,7 +14,7 @@ import (
 )
 
 // Worker runs strategies in a child process of the running program, whose main must
-// start as described at Sandbox: a strategy that takes too much memory or time ends
+// dispatch child.Strategy: a strategy that takes too much memory or time ends
 // only its child. The child starts with the first question and ends when it has been
 // idle for a while. Next waits for earlier questions; it is safe for concurrent use.
 // The zero value is ready for use; Close it when done.
@@ -111,7 +112,7 @@ func (w *Worker) ask(q rollout.Question) (*api.Op, error) {
 	c := w.child
 	late := make(chan struct{})
 	timer := time.AfterFunc(limit, func() {
-		c.cmd.Process.Kill()
+		c.Signal(os.Kill)
 		close(late)
 	})
 	op, answered, err := c.ask(q)
@@ -131,7 +132,7 @@ func (w *Worker) ask(q rollout.Question) (*api.Op, error) {
 	default:
 	}
 	ended := c.kill()
-	switch text := c.stderr.String(); {
+	switch text := c.Stderr(); {
 	case outOfMemory(text) && c.answered > 0: // maybe because of modules of earlier questions
 		return nil, errChildEnded
 	case outOfMemory(text):
@@ -139,9 +140,7 @@ func (w *Worker) ask(q rollout.Question) (*api.Op, error) {
 	case strings.Contains(text, "stack overflow"):
 		return nil, strategyError(q, "the "+roleOf(q)+" nests values or calls too deeply")
 	default:
-		first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-		detail := strings.TrimSuffix(": "+first, ": ")
-		return nil, fmt.Errorf("%w: %w: %w (%v)%s", rollout.ErrUnavailable, errChildEnded, err, ended, detail)
+		return nil, fmt.Errorf("%w: %w: %w (%v)", rollout.ErrUnavailable, errChildEnded, err, ended)
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -18,20 +18,13 @@ import (
 // maxBundles is how many bundles a child caches, the most recently used first.
 const maxBundles = maxModules
 
-// workerMain is the main function of a child of Worker: it answers questions until
-// the end of in.
-func workerMain(_ Program, args []string, in io.Reader, out io.Writer) error {
-	if len(args) != 2 {
-		return errors.New("usage: " + workerArg + " BYTES DURATION")
-	}
-	limit, err := time.ParseDuration(args[1])
+// StrategyMain is the main function of child.Strategy, which answers the questions of a Worker until its input ends.
+func StrategyMain(args []string) error {
+	_, limit, err := boundChild(args)
 	if err != nil {
 		return err
 	}
-	if _, err := boundMemory(args[0]); err != nil {
-		return err
-	}
-	w := &questionReader{in: bufio.NewReader(in), out: bufio.NewWriter(out)}
+	w := &questionReader{in: bufio.NewReader(os.Stdin), out: bufio.NewWriter(os.Stdout)}
 	strategies := &Strategies{MaxTime: limit}
 	for {
 		q, err := w.question()

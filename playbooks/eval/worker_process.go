@@ -2,11 +2,12 @@ package eval
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os/exec"
+	"os"
 	"strings"
 	"time"
 
@@ -14,58 +15,35 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/internal/child"
 )
 
 // workerChild is a running child, which answers one question at a time.
 type workerChild struct {
-	cmd    *exec.Cmd
-	in     io.WriteCloser
-	out    *bufio.Reader
-	stderr *capped
-	done   func() // must be called once the child has ended
+	*child.Process
+	in  io.WriteCloser
+	out *bufio.Reader
 
 	answered int // number of answered questions
 }
 
 // startChild starts a child with limits for its memory and for the time of a strategy.
 func startChild(memory uint64, limit time.Duration) (*workerChild, error) {
-	self, err := executable()
-	if err != nil {
-		return nil, err
-	}
-	c := &workerChild{
-		cmd:    exec.Command(self, workerArg, fmt.Sprint(memory), limit.String()),
-		stderr: &capped{max: 16 << 10},
-	}
-	c.cmd.Env = []string{"GOTRACEBACK=none", "GOMAXPROCS=2"}
-	c.cmd.Dir = "/"
-	c.cmd.Stderr = c.stderr
-	c.cmd.WaitDelay = time.Second
-	if c.in, err = c.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	out, err := c.cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	c.out = bufio.NewReader(out)
-	c.done, err = start(c.cmd)
-	return c, err
+	p := limitedChild(context.Background(), child.Strategy, memory, limit)
+	in, out, err := p.StartWithPipes()
+	return &workerChild{Process: p, in: in, out: bufio.NewReader(out)}, err
 }
 
 // end closes the input of an idle child, which ends it, and waits for it.
 func (c *workerChild) end() {
 	c.in.Close()
-	c.cmd.Wait()
-	c.done()
+	c.Wait()
 }
 
 // kill kills the child and returns how it ended.
 func (c *workerChild) kill() error {
-	c.cmd.Process.Kill()
-	err := c.cmd.Wait()
-	c.done()
-	return err
+	c.Signal(os.Kill)
+	return c.Wait()
 }
 
 // ask passes a question to the child and returns its answer. If there was none,

@@ -29,7 +29,7 @@ func (w *Worker) pid() int {
 	if w.child == nil {
 		return 0
 	}
-	return w.child.cmd.Process.Pid
+	return w.child.Cmd.Process.Pid
 }
 
 func TestWorkerGivesWhatStrategiesGive(t *testing.T) {
@@ -159,7 +159,7 @@ func TestWorkerReplacesAChildThatEnded(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.mu.Lock()
-		w.child.cmd.Process.Kill()
+		w.child.Cmd.Process.Kill()
 		w.mu.Unlock()
 	}
 }

@@ -18,13 +18,12 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/sourcegraph/jsonrpc2"
 
+	"orch/internal/child"
 	"orch/playbooks/eval"
 )
 
 func TestMain(m *testing.M) {
-	if eval.IsChild(os.Args) {
-		eval.ChildMain(eval.Program{})
-	}
+	child.Dispatch(child.Table{child.Check: eval.Program{}.CheckMain})
 	os.Exit(m.Run())
 }
 

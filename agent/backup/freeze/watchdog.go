@@ -1,7 +1,6 @@
 package freeze
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,19 +8,14 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
+	"orch/internal/child"
 	"orch/internal/wake"
 )
-
-// arg is the hidden first argument of a watchdog. It reads an order from its standard input, and writes events to its
-// standard output, both in JSON. The end of its input, by the agent's request or its death, ends the pause.
-const arg = "orch-freezer"
 
 // Watchdog describes the child processes that hold pauses, one each. They outlive the agent.
 type Watchdog struct {
@@ -29,13 +23,12 @@ type Watchdog struct {
 	Args []string // follow the first argument of the process; at least one
 }
 
-// Is reports whether args (os.Args) start a watchdog.
-func Is(args []string) bool { return len(args) > 2 && args[1] == arg }
-
-// Main runs a watchdog with the runtimes that open returns, and does not return.
-func Main(open func() ([]Runtime, error)) {
+// Main runs a watchdog with the runtimes that open returns. It reads an order from its standard input, and writes
+// events to its standard output, both in JSON. The end of its input, by the agent's request or death, ends the pause.
+func Main(open func() ([]Runtime, error)) error {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE, syscall.SIGHUP) // the agent may be gone
 	ctx, end := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	defer end()
 	var o order
 	runtimes, err := open()
 	if err == nil {
@@ -50,12 +43,11 @@ func Main(open func() ([]Runtime, error)) {
 	}
 	if err != nil {
 		forget(o.Record)
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+		return err
 	}
 	out := json.NewEncoder(os.Stdout)
 	hold(ctx, runtimes, o, func(e event) { _ = out.Encode(e) }) // the pipe has room for all events
-	os.Exit(0)
+	return nil
 }
 
 // connectTimeout is how long a runtime may take to answer before a pause.
@@ -79,15 +71,11 @@ func connect(ctx context.Context, runtimes []Runtime, tasks []Task) error {
 
 // hold is the function hold in a child process. If it fails, tasks may still be frozen.
 func (w *Watchdog) hold(ctx context.Context, o order, report func(event)) error {
-	var stderr bytes.Buffer
-	cmd := exec.Command("/proc/self/exe", append([]string{arg}, w.Args...)...)
-	cmd.Args[0], cmd.Stderr = os.Args[0], &stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // no signal for the agent's terminal or group reaches it
-	in, inError := cmd.StdinPipe()
-	out, err := cmd.StdoutPipe()
-	if err = errors.Join(inError, err); err == nil {
-		err = cmd.Start()
-	}
+	p := child.Command(context.WithoutCancel(ctx), child.Watchdog, w.Args...)
+	p.Cmd.Dir = "" // its paths may be relative
+	// It survives the agent, and no signal for the agent's terminal or group reaches it.
+	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	in, out, err := p.StartWithPipes()
 	if err != nil {
 		return fmt.Errorf("cannot start the watchdog of the pause: %w", err)
 	}
@@ -97,18 +85,15 @@ func (w *Watchdog) hold(ctx context.Context, o order, report func(event)) error 
 	defer ended()
 	go func() { // a watchdog that was stopped, as by "pkill -STOP orch", would keep the tasks frozen
 		for wake.Sleep(running, lastRetry) {
-			_ = cmd.Process.Signal(syscall.SIGCONT)
+			p.Signal(syscall.SIGCONT)
 		}
 	}()
 	var e event
 	for events := json.NewDecoder(out); e.Kind != thawed && events.Decode(&e) == nil; {
 		report(e)
 	}
-	if err = cmd.Wait(); e.Kind == thawed {
+	if err = p.Wait(); e.Kind == thawed {
 		return nil
-	}
-	if reason, _, _ := strings.Cut(stderr.String(), "\n"); reason != "" {
-		err = errors.New(reason)
 	}
 	return fmt.Errorf("the watchdog of the pause failed: %v", err)
 }

@@ -13,6 +13,7 @@ import (
 
 	"orch/agent/volume/copier"
 	"orch/agent/volume/copyjob"
+	"orch/internal/child"
 )
 
 // Copy is a copy of a folder on the same host. Its methods must not be called concurrently.
@@ -82,7 +83,7 @@ func (c Copy) run(ctx context.Context, j job, ready func() error) (Stats, error)
 		}
 	}
 	j.From, j.To, j.Memory = c.From, c.To, c.Memory
-	call := copyjob.Call{Name: arg, Kind: j.Kind, Job: j, Ready: ready}
+	call := copyjob.Call{Child: child.LocalCopy, Kind: j.Kind, Job: j, Ready: ready}
 	if c.Progress != nil {
 		call.Progress = func(s Stats) { c.Progress(s.Done, s.Size) }
 	}

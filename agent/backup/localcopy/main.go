@@ -9,9 +9,6 @@ import (
 	"orch/agent/volume/copyjob"
 )
 
-// arg is the hidden first argument of a child process.
-const arg = "orch-snapshot"
-
 // Kinds of jobs.
 const (
 	warm  = "warm"
@@ -27,12 +24,9 @@ type job struct {
 	Sync             bool // after the pass
 }
 
-// Is reports whether a program called with args (os.Args) should run as a child process of this package.
-func Is(args []string) bool { return copyjob.Is(args, arg) }
-
-// Main runs a child process and does not return.
-func Main() {
-	copyjob.Main(func(j job, progress func(Stats)) (stats Stats, err error) {
+// Main is the main function of child.LocalCopy.
+func Main([]string) error {
+	return copyjob.Main(func(j job, progress func(Stats)) (stats Stats, err error) {
 		if j.Kind == warm {
 			copyjob.LowerPriority()
 		}

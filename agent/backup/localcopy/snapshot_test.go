@@ -17,12 +17,11 @@ import (
 	"orch/agent/backup/freeze"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/child"
 )
 
 func TestMain(m *testing.M) {
-	if Is(os.Args) {
-		Main()
-	}
+	child.Dispatch(child.Table{child.LocalCopy: Main})
 	os.Exit(m.Run())
 }
 

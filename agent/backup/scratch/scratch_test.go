@@ -21,12 +21,11 @@ import (
 	"orch/agent/task"
 	"orch/agent/worker"
 	"orch/engine/api"
+	"orch/internal/child"
 )
 
 func TestMain(m *testing.M) {
-	if process.IsShim(os.Args) {
-		process.ShimMain()
-	}
+	child.Dispatch(child.Table{child.Shim: process.ShimMain})
 	os.Exit(m.Run())
 }
 

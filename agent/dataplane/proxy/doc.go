@@ -18,7 +18,6 @@ import (
 	"strconv"
 	"strings"
 
-	"orch/agent/detached"
 	"orch/engine/api"
 )
 
@@ -27,12 +26,6 @@ const Folder = "carrier"
 
 // accessFile is the name of the access log in the proxy's folder. All processes of the node write to it.
 const accessFile = "access.log"
-
-// arg is the hidden first argument of the process.
-const arg = "orch-proxy"
-
-// Is reports whether a program called with args (os.Args) should run as the proxy process.
-func Is(args []string) bool { return detached.Is(args, arg) }
 
 // Wallet holds the credentials for connections to other nodes.
 type Wallet interface {

@@ -24,9 +24,9 @@ import (
 	"orch/agent/dataplane/relay"
 	"orch/agent/dataplane/sockets"
 	"orch/agent/dataplane/tracing"
-	"orch/agent/detached"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
+	"orch/internal/child"
 	"orch/internal/unixsocket"
 	"orch/internal/wake"
 )
@@ -35,10 +35,9 @@ import (
 // could ever reach the process.
 const lookEvery = 2 * time.Second
 
-// Main runs the proxy process and does not return. A program that uses Proxy must call it first
-// in main if Is returns true.
-func Main(wallet Wallet) {
-	detached.Main(func(args []string, up func()) error {
+// Main runs child.Proxy. Its arguments are its folder, its number and the number of its predecessor.
+func Main(wallet Wallet, args []string) error {
+	return child.Detach(args, func(args []string, up func()) error {
 		if len(args) != 3 {
 			return errors.New("only the agent starts the proxy process")
 		}

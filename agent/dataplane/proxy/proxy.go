@@ -14,8 +14,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"orch/agent/detached"
 	"orch/engine/api"
+	"orch/internal/child"
 	"orch/internal/wake"
 )
 
@@ -239,8 +239,8 @@ func (c *Proxy) start(ctx context.Context, before *peer) error {
 	starting, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	args := []string{c.Dir, strconv.Itoa(number), strconv.Itoa(predecessor)}
-	if err := detached.Start(starting, arg, args); err != nil {
-		return fmt.Errorf("cannot start %s: %w", arg, err)
+	if err := child.StartDetached(starting, child.Proxy, args); err != nil {
+		return fmt.Errorf("cannot start %s: %w", child.Proxy, err)
 	}
 	p := dial(c.Dir, number)
 	err := func() error {

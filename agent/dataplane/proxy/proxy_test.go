@@ -26,13 +26,12 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/child"
 	"orch/internal/unixsocket"
 )
 
 func TestMain(m *testing.M) {
-	if Is(os.Args) {
-		Main(nobody{})
-	}
+	child.Dispatch(child.Table{child.Proxy: func(args []string) error { return Main(nobody{}, args) }})
 	os.Exit(m.Run())
 }
 

@@ -17,12 +17,11 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"orch/engine/api"
+	"orch/internal/child"
 )
 
 func TestMain(m *testing.M) {
-	if IsMesh(os.Args) {
-		Main()
-	}
+	child.Dispatch(child.Table{child.Mesh: Main})
 	os.Exit(m.Run())
 }
 

@@ -5,7 +5,6 @@
 package wireguard
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"hash/fnv"
@@ -15,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,6 +23,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"orch/engine/api"
+	"orch/internal/child"
 )
 
 const (
@@ -325,6 +326,6 @@ func (m *Mesh) Peers() ([]PeerState, error) {
 // ours reports whether a process is that of a device.
 func ours(pid int, name string) bool {
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	args := bytes.Split(line, []byte{0})
-	return err == nil && len(args) > 2 && string(args[1]) == arg && string(args[2]) == name
+	args := strings.Split(string(line), "\x00")
+	return err == nil && child.Mesh.Is(args) && args[2] == name
 }

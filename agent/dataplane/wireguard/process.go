@@ -16,19 +16,12 @@ import (
 	"golang.zx2c4.com/wireguard/ipc"
 	"golang.zx2c4.com/wireguard/tun"
 
-	"orch/agent/detached"
+	"orch/internal/child"
 )
 
-// arg is the hidden first argument of the process; the second is the device's name.
-const arg = "orch-mesh"
-
-// IsMesh reports whether a program called with args (os.Args) should run as the process of a device.
-func IsMesh(args []string) bool { return detached.Is(args, arg) }
-
-// Main runs the process of a device and does not return. A program that uses Mesh must call it
-// first in main if IsMesh returns true.
-func Main() {
-	detached.Main(func(args []string, up func()) error {
+// Main is the main function of child.Mesh, whose argument is the device's name.
+func Main(args []string) error {
+	return child.Detach(args, func(args []string, up func()) error {
 		debug.SetGCPercent(50)
 		return serve(args[0], up)
 	})
@@ -83,7 +76,7 @@ func pidFile(name string) string { return filepath.Join("/var/run/wireguard", na
 func spawn(name string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), spawnWithin)
 	defer cancel()
-	if err := detached.Start(ctx, arg, []string{name}); err != nil {
+	if err := child.StartDetached(ctx, child.Mesh, []string{name}); err != nil {
 		return fmt.Errorf("cannot create device %s: %w", name, err)
 	}
 	return nil

@@ -7,13 +7,9 @@ import (
 	"orch/agent/backup/freeze"
 	"orch/agent/runtime/docker"
 	"orch/agent/runtime/runtimetest"
-	"orch/agent/tunnel/taskcopy"
 )
 
 func TestMain(m *testing.M) {
-	if taskcopy.Is(os.Args) {
-		taskcopy.Main()
-	}
 	runtimetest.Main(func(args []string) (freeze.Runtime, error) {
 		return docker.New(docker.Config{Cluster: args[0], SecretsDir: args[1]})
 	})

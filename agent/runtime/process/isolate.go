@@ -17,6 +17,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/child"
 )
 
 // isolation keeps a scratch task away from the service that it is a copy of, which may run on the same host with the
@@ -139,7 +140,7 @@ func spawnUnprivileged(dir string, files []uintptr, attr *syscall.SysProcAttr) (
 	attr.Cloneflags, attr.AmbientCaps = unix.CLONE_NEWUSER, []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_NET_ADMIN}
 	attr.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Geteuid(), HostID: os.Geteuid(), Size: 1}}
 	attr.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getegid(), HostID: os.Getegid(), Size: 1}}
-	pid, err = syscall.ForkExec("/proc/self/exe", []string{os.Args[0], shimArg, isolateArg, dir},
+	pid, err = syscall.ForkExec(child.Executable(), []string{os.Args[0], string(child.Shim), isolateArg, dir},
 		&syscall.ProcAttr{Env: os.Environ(), Files: append(files, report.Fd()), Sys: attr})
 	report.Close()
 	if err != nil {

@@ -10,17 +10,12 @@ import (
 	"orch/agent/backup/freeze"
 	"orch/agent/runtime/process"
 	"orch/agent/runtime/runtimetest"
-	"orch/agent/tunnel/taskcopy"
 	"orch/agent/worker"
+	"orch/internal/child"
 )
 
 func TestMain(m *testing.M) {
-	if process.IsShim(os.Args) {
-		process.ShimMain()
-	}
-	if taskcopy.Is(os.Args) {
-		taskcopy.Main()
-	}
+	child.Dispatch(child.Table{child.Shim: process.ShimMain})
 	runtimetest.Main(func(args []string) (freeze.Runtime, error) {
 		return process.New(process.Config{Cluster: args[0], Dir: args[1], SecretsDir: args[2]})
 	})

@@ -16,25 +16,18 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"orch/agent/detached"
 	"orch/agent/logs/logfile"
 	"orch/agent/runtime/proctree"
 	"orch/internal/bytesize"
+	"orch/internal/child"
 )
 
-// shimArg is the first argument of a shim; the second is the task's folder.
-const shimArg = "orch-shim"
-
-// IsShim reports whether args (os.Args) are those of a shim.
-func IsShim(args []string) bool { return detached.Is(args, shimArg) }
-
-// ShimMain runs a shim and exits; it does not return. A program that uses a Runtime
-// must call it at the start of main if IsShim returns true.
-func ShimMain() {
-	if len(os.Args) == 4 && os.Args[2] == isolateArg {
-		isolateMain(os.Args[3])
+// ShimMain is the main function of child.Shim, whose argument is the task's folder.
+func ShimMain(args []string) error {
+	if len(args) == 2 && args[0] == isolateArg {
+		isolateMain(args[1])
 	}
-	detached.Main(func(args []string, up func()) error {
+	return child.Detach(args, func(args []string, up func()) error {
 		debug.SetGCPercent(20)
 		debug.SetMemoryLimit(16 << 20)
 		return shim(args[0], up)
@@ -251,7 +244,7 @@ func (s *supervisor) end(status syscall.WaitStatus) error {
 
 // launchShim starts a shim for dir and returns once the command runs.
 func launchShim(ctx context.Context, dir string) error {
-	err := detached.Start(ctx, shimArg, []string{dir}, "GOMAXPROCS=1")
+	err := child.StartDetached(ctx, child.Shim, []string{dir}, "GOMAXPROCS=1")
 	if err != nil && err.Error() == errSupervised.Error() {
 		return errSupervised
 	}

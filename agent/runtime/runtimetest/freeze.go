@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,7 +18,9 @@ import (
 	"orch/agent/backup/freeze"
 	"orch/agent/runtime/proctree"
 	"orch/agent/task"
+	"orch/agent/tunnel/taskcopy"
 	"orch/engine/api"
+	"orch/internal/child"
 )
 
 // tickers are programs that keep appending to the files of a folder.
@@ -134,26 +135,30 @@ func freezes(s *suite) {
 
 // agentArg is the first argument of a process that freezes a task as an agent does. The folder of its records, the
 // task, the longest pause and Fixture.Args follow. It thaws the task at the end of its input, and prints the result.
-const agentArg = "orch-test-agent"
+const agentArg child.Kind = "orch-test-agent"
 
 // Main runs the child processes of the suite, and returns if this process isn't one. TestMain must call it. open gets
 // Fixture.Args.
 func Main(open func(args []string) (freeze.Runtime, error)) {
-	if freeze.Is(os.Args) {
-		freeze.Main(func() ([]freeze.Runtime, error) {
-			rt, err := open(os.Args[2:])
-			return []freeze.Runtime{rt}, err
-		})
-	}
-	if len(os.Args) < 6 || os.Args[1] != agentArg {
-		return
-	}
-	maxPause, _ := time.ParseDuration(os.Args[4])
+	child.Dispatch(child.Table{
+		child.TaskCopy: taskcopy.Main,
+		child.Watchdog: func(args []string) error {
+			return freeze.Main(func() ([]freeze.Runtime, error) {
+				rt, err := open(args)
+				return []freeze.Runtime{rt}, err
+			})
+		},
+		agentArg: func(args []string) error { return agentMain(open, args) },
+	})
+}
+
+func agentMain(open func(args []string) (freeze.Runtime, error), args []string) error {
+	maxPause, _ := time.ParseDuration(args[2])
 	var pause *freeze.Pause
-	rt, err := open(os.Args[5:])
+	rt, err := open(args[3:])
 	if err == nil {
-		f := freeze.New([]freeze.Runtime{rt}, &freeze.Watchdog{Dir: os.Args[2], Args: os.Args[5:]}, slog.Default())
-		tasks := []freeze.Task{{Runtime: rt.Name(), ID: os.Args[3]}}
+		f := freeze.New([]freeze.Runtime{rt}, &freeze.Watchdog{Dir: args[0], Args: args[3:]}, slog.Default())
+		tasks := []freeze.Task{{Runtime: rt.Name(), ID: args[1]}}
 		pause, err = f.Freeze(context.Background(), tasks, maxPause, func() {})
 	}
 	if err == nil {
@@ -162,7 +167,7 @@ func Main(open func(args []string) (freeze.Runtime, error)) {
 		_, err = pause.Thaw()
 	}
 	fmt.Println(err)
-	os.Exit(0)
+	return nil
 }
 
 // agent is a process with agentArg whose task is frozen.
@@ -173,21 +178,18 @@ type agent struct {
 
 func (s *suite) startAgent(records, id string, maxPause time.Duration) (a agent) {
 	s.Helper()
-	cmd := exec.Command("/proc/self/exe", append([]string{agentArg, records, id, maxPause.String()}, s.f.Args...)...)
-	in, err := cmd.StdinPipe()
+	p := child.Command(s.Context(), agentArg, append([]string{records, id, maxPause.String()}, s.f.Args...)...)
+	in, out, err := p.StartWithPipes()
 	s.check(err)
-	out, err := cmd.StdoutPipe()
-	s.check(err)
-	s.check(cmd.Start())
 	s.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
+		p.Signal(os.Kill)
+		_ = p.Wait()
 	})
 	lines := bufio.NewScanner(out)
 	if lines.Scan(); lines.Text() != "frozen" {
 		s.Fatalf("the agent printed %q", lines.Text())
 	}
-	a.pid = cmd.Process.Pid
+	a.pid = p.Cmd.Process.Pid
 	if children := proctree.Descendants(a.pid); len(children) == 1 {
 		a.watchdog = children[0]
 	}

@@ -18,10 +18,8 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/child"
 )
-
-// arg is the first argument of a helper: a process of orch that carries out one step where it sees a task's files.
-const arg = "orch-cp"
 
 // rootFD is the descriptor with which a helper inherits the root folder of a container: the first extra one.
 const rootFD = 3
@@ -63,7 +61,8 @@ func Run(
 	})()
 	var complaint task.Tail
 	exit, err := exec(patient, &task.Command{
-		Argv: []string{"/proc/self/exe", arg, string(text)}, Stdin: c.Stdin, Stdout: c.Stdout, Stderr: &complaint,
+		Argv:  []string{child.Executable(), string(child.TaskCopy), string(text)},
+		Stdin: c.Stdin, Stdout: c.Stdout, Stderr: &complaint,
 	})
 	switch why := strings.TrimSpace(complaint.String()); {
 	case err != nil || exit == 0:
@@ -74,21 +73,13 @@ func Run(
 	return fmt.Errorf("the copying process has ended with exit code %d", exit)
 }
 
-// Is reports whether args (os.Args) are those of a helper.
-func Is(args []string) bool { return len(args) == 3 && args[1] == arg }
-
-// Main runs a helper and exits. A program that calls Run must call it at the start of main if Is returns true.
-func Main() {
+// Main is the main function of child.TaskCopy, a helper that carries out one step where it sees a task's files.
+func Main(args []string) error {
 	var j job
-	err := json.Unmarshal([]byte(os.Args[2]), &j)
-	if err == nil {
-		err = j.do(j.input(), os.Stdout)
+	if err := json.Unmarshal([]byte(args[0]), &j); err != nil {
+		return err
 	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	os.Exit(0)
+	return j.do(j.input(), os.Stdout)
 }
 
 // input returns standard input. During an upload, a signal makes it fail, so that the temporary files are removed.

@@ -20,17 +20,13 @@ const streamFD = 3
 // progressInterval is the shortest pause between a child's reports of progress.
 const progressInterval = 100 * time.Millisecond
 
-// Is reports whether args (os.Args) are those of a child process with this name.
-func Is(args []string, name string) bool { return len(args) > 2 && args[1] == name }
-
-// Main runs a child process, and does not return. do must not call progress concurrently.
-func Main[Job any](do func(j Job, progress func(copier.Stats)) (copier.Stats, error)) {
+// Main is the child's side of Run. do must not call progress concurrently.
+func Main[Job any](do func(j Job, progress func(copier.Stats)) (copier.Stats, error)) error {
 	out := json.NewEncoder(os.Stdout)
 	_ = out.Encode(response{}) // without the agent, this process is killed
 	var j Job
 	if err := json.NewDecoder(os.Stdin).Decode(&j); err != nil {
-		fmt.Fprintln(os.Stderr, "only the agent starts the copier:", err)
-		os.Exit(2)
+		return fmt.Errorf("only the agent starts the copier: %w", err)
 	}
 	var reported time.Time
 	stats, err := do(j, func(s copier.Stats) {
@@ -43,10 +39,7 @@ func Main[Job any](do func(j Job, progress func(copier.Stats)) (copier.Stats, er
 	if err != nil {
 		last.Failure = &failure{Text: err.Error(), Transient: errors.Is(err, ErrTransient)}
 	}
-	if out.Encode(last) != nil {
-		os.Exit(1)
-	}
-	os.Exit(0)
+	return out.Encode(last)
 }
 
 // Stream returns the stream of this child process, if its Call has one.

@@ -5,7 +5,6 @@
 package copyjob
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,21 +12,19 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
-	"runtime"
-	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"orch/agent/volume/copier"
+	"orch/internal/child"
 )
 
 // Call describes a child process and its job.
 type Call struct {
-	Name, Kind string             // its arguments: the first selects its Main, and the second is for people
-	Job        any                // is passed to Main
-	Stream     io.ReadWriteCloser // if set, the process gets it from Stream; Run closes it
+	Child  child.Kind
+	Kind   string             // is the child's argument, which tells people what it does
+	Job    any                // is passed to Main
+	Stream io.ReadWriteCloser // if set, the process gets it from Stream; Run closes it
 	// Ready, if set, is called once the process has started, and before it gets its job. An error ends the call.
 	Ready    func() error
 	Progress func(copier.Stats) // may be nil
@@ -54,15 +51,10 @@ type response struct {
 
 // Run starts a child process, and returns once it has ended. The process is killed when ctx or the agent ends.
 func Run(ctx context.Context, c Call) (copier.Stats, error) {
-	// The kernel sends Pdeathsig when the thread ends that started the child.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", c.Name, c.Kind)
-	cmd.Args[0], cmd.Dir, cmd.Stderr = os.Args[0], "/", &stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	p := child.Command(ctx, c.Child, c.Kind)
+	p.Cmd.SysProcAttr.Setpgid = true // for LowerPriority
 	if c.Stream != nil {
 		socket, finish, err := socketFor(ctx, c.Stream)
 		if err != nil {
@@ -70,13 +62,9 @@ func Run(ctx context.Context, c Call) (copier.Stats, error) {
 		}
 		defer finish()
 		defer socket.Close()
-		cmd.ExtraFiles = []*os.File{socket}
+		p.Cmd.ExtraFiles = []*os.File{socket}
 	}
-	in, inError := cmd.StdinPipe()
-	out, err := cmd.StdoutPipe()
-	if err = errors.Join(inError, err); err == nil {
-		err = cmd.Start()
-	}
+	in, out, err := p.StartWithPipes()
 	if err != nil {
 		return copier.Stats{}, fmt.Errorf("cannot start the copier: %w", err)
 	}
@@ -84,8 +72,7 @@ func Run(ctx context.Context, c Call) (copier.Stats, error) {
 	if err != nil {
 		cancel(err)
 	}
-	err = cmd.Wait()
-	var exit *exec.ExitError
+	err = p.Wait()
 	switch {
 	case ctx.Err() != nil:
 		return copier.Stats{}, context.Cause(ctx)
@@ -93,11 +80,10 @@ func Run(ctx context.Context, c Call) (copier.Stats, error) {
 		return copier.Stats{}, m.Failure
 	case m.Final:
 		return m.Stats, nil
-	case errors.As(err, &exit) && !exit.Exited():
+	case child.KilledBy(err) != 0:
 		return copier.Stats{}, &failure{Text: "the copier was killed: " + err.Error(), Transient: true}
 	}
-	reason, _, _ := strings.Cut(stderr.String(), "\n")
-	return copier.Stats{}, fmt.Errorf("the copier failed (%v): %s", err, reason)
+	return copier.Stats{}, fmt.Errorf("the copier failed: %v", err)
 }
 
 // converse gives a process its job, and returns its last response. That isn't final if the process has died.

@@ -19,12 +19,11 @@ import (
 	"orch/agent/volume"
 	"orch/agent/volume/copier"
 	"orch/engine/api"
+	"orch/internal/child"
 )
 
 func TestMain(m *testing.M) {
-	if Is(os.Args) {
-		Main()
-	}
+	child.Dispatch(child.Table{child.Transfer: Main})
 	os.Exit(m.Run())
 }
 

@@ -6,17 +6,11 @@ import (
 
 	"orch/agent/volume/copier"
 	"orch/agent/volume/copyjob"
+	"orch/internal/child"
 )
 
-// arg is the hidden first argument of a child process.
-const arg = "orch-copier"
-
-// Is reports whether a program called with args (os.Args) should run as a child process of this package.
-func Is(args []string) bool { return copyjob.Is(args, arg) }
-
-// Main runs a child process and does not return. A program that uses Node must call it first in main if Is returns
-// true.
-func Main() { copyjob.Main(runChild) }
+// Main is the main function of child.Transfer.
+func Main([]string) error { return copyjob.Main(runChild) }
 
 func runChild(j job, progress func(copier.Stats)) (stats copier.Stats, err error) {
 	if !j.Last {
@@ -35,5 +29,6 @@ func runChild(j job, progress func(copier.Stats)) (stats copier.Stats, err error
 func runProcess(
 	ctx context.Context, j job, stream io.ReadWriteCloser, progress func(copier.Stats),
 ) (copier.Stats, error) {
-	return copyjob.Run(ctx, copyjob.Call{Name: arg, Kind: j.Kind, Job: j, Stream: stream, Progress: progress})
+	call := copyjob.Call{Child: child.Transfer, Kind: j.Kind, Job: j, Stream: stream, Progress: progress}
+	return copyjob.Run(ctx, call)
 }

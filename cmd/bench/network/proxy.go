@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -20,35 +19,29 @@ import (
 
 	"orch/agent/dataplane/ingress"
 	"orch/engine/api"
+	"orch/internal/child"
 )
 
 // Child processes run this program with one of these as first argument.
 const (
-	backendArg = "bench-backend" // PORT
-	ingressArg = "bench-ingress" // TCP-PORT HTTP-PORT HTTPS-PORT CERTIFICATE BACKEND-PORT...
+	Backend child.Kind = "bench-backend" // PORT
+	Ingress child.Kind = "bench-ingress" // TCP-PORT HTTP-PORT HTTPS-PORT CERTIFICATE BACKEND-PORT...
 )
 
-// IsChild reports whether args (os.Args) are those of a child process.
-func IsChild(args []string) bool {
-	return len(args) > 2 && (args[1] == backendArg || args[1] == ingressArg)
+// BackendMain is the main function of Backend.
+func BackendMain(args []string) error {
+	raiseLimit()
+	body := []byte(strings.Repeat("x", 200))
+	handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(body) })
+	return http.ListenAndServe("127.0.0.1:"+args[0], handler)
 }
 
-// ChildMain runs a child process.
-func ChildMain() {
+// IngressMain is the main function of Ingress.
+func IngressMain(args []string) error {
 	raiseLimit()
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	defer stop()
-	if os.Args[1] == backendArg {
-		body := []byte(strings.Repeat("x", 200))
-		handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(body) })
-		server := &http.Server{Addr: "127.0.0.1:" + os.Args[2], Handler: handler}
-		go server.ListenAndServe()
-		<-ctx.Done()
-		return
-	}
 	p := &ingress.Publisher{Logger: slog.New(slog.DiscardHandler)}
 	var targets []*api.Target
-	for i, port := range os.Args[6:] {
+	for i, port := range args[4:] {
 		targets = append(targets, &api.Target{TaskId: strconv.Itoa(i), Address: "127.0.0.1:" + port, Version: "v"})
 	}
 	number := func(text string) uint32 { n, _ := strconv.Atoi(text); return uint32(n) }
@@ -57,18 +50,17 @@ func ChildMain() {
 			HostIp: "127.0.0.1", Port: number(port), Protocol: protocol, Targets: targets, Service: "s/web",
 		}
 	}
-	certificate, err := readCertificate(os.Args[5])
+	certificate, err := readCertificate(args[3])
 	if err == nil {
 		err = p.Certify([]*api.NameCertificate{certificate})
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		return
+		return err
 	}
 	p.Publish([]*api.Route{
-		route(os.Args[2], api.ProtocolTCP), route(os.Args[3], api.ProtocolHTTP), route(os.Args[4], api.ProtocolHTTPS),
+		route(args[0], api.ProtocolTCP), route(args[1], api.ProtocolHTTP), route(args[2], api.ProtocolHTTPS),
 	})
-	_ = p.Run(ctx)
+	return p.Run(context.Background())
 }
 
 // raiseLimit allows this process and its children to have many connections. If that
@@ -155,20 +147,17 @@ backend h
 	for _, l := range chosen {
 		l.Close()
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
+	self := child.Executable()
 	for _, c := range []struct {
 		name string
 		argv []string
 	}{
-		{"", []string{self, backendArg, ports["backend 1"]}},
-		{"", []string{self, backendArg, ports["backend 2"]}},
+		{"", []string{self, string(Backend), ports["backend 1"]}},
+		{"", []string{self, string(Backend), ports["backend 2"]}},
 		{"haproxy", []string{"haproxy", "-db", "-f", file}},
 		{"nginx", []string{"nginx", "-c", nginx, "-p", r.dir, "-e", "stderr"}},
 		{"orch", []string{
-			self, ingressArg, ports["orch tcp"], ports["orch http"], ports["orch https"], certificate,
+			self, string(Ingress), ports["orch tcp"], ports["orch http"], ports["orch https"], certificate,
 			ports["backend 1"], ports["backend 2"],
 		}},
 	} {

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/rpc"
 	"os"
-	"os/exec"
 	"runtime"
 	"runtime/pprof"
 	"sync"
@@ -17,19 +16,17 @@ import (
 	"orch/cmd/bench/simulated"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
+	"orch/internal/child"
 	"orch/playbooks/eval"
 )
 
 // Each engine has a process of its own, and the agents another one. So they can be measured and killed one by one.
 
-// childName is the only argument of these processes.
-const childName = "scale-child"
-
-// IsChild reports whether this process is to run an engine or the agents.
-func IsChild(args []string) bool { return len(args) == 2 && args[1] == childName }
+// Kind is the kind of these processes.
+const Kind child.Kind = "scale-child"
 
 // ChildMain serves the methods of Child until stdin ends.
-func ChildMain() error {
+func ChildMain([]string) error {
 	if err := rpc.Register(&Child{}); err != nil {
 		return err
 	}
@@ -44,20 +41,15 @@ type pipes struct {
 
 // process is the parent's side of a Child.
 type process struct {
-	cmd    *exec.Cmd
+	cmd    *child.Process
 	client *rpc.Client
 }
 
 func startProcess(ctx context.Context) (*process, error) {
-	self, err := os.Executable()
+	cmd := child.Command(ctx, Kind, "rpc")
+	cmd.Cmd.Dir, cmd.Cmd.Stderr = "", os.Stderr
+	in, out, err := cmd.StartWithPipes()
 	if err != nil {
-		return nil, err
-	}
-	cmd := exec.CommandContext(ctx, self, childName)
-	cmd.Stderr = os.Stderr
-	in, inErr := cmd.StdinPipe()
-	out, outErr := cmd.StdoutPipe()
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
 		return nil, err
 	}
 	return &process{cmd, rpc.NewClient(pipes{out, in})}, nil
@@ -65,7 +57,7 @@ func startProcess(ctx context.Context) (*process, error) {
 
 func (p *process) kill() {
 	if p != nil {
-		_ = p.cmd.Process.Kill() // it may have ended
+		p.cmd.Signal(os.Kill)
 		_ = p.cmd.Wait()
 	}
 }

@@ -29,7 +29,7 @@ func emulated(t *testing.T) string {
 	text := fmt.Sprintf("#!/bin/sh\nexec %s %s \"$@\"\n", shellwords.Quote(qemu), shellwords.Quote(program))
 	require.NoError(t, os.WriteFile(script, []byte(text), 0o700))
 	build := e2e.Command(t, "go", "build", "-o", program,
-		"-ldflags", "-s -w -X 'orch/playbooks/eval.ownProgram="+script+"'", "orch/cmd/orch")
+		"-ldflags", "-s -w -X 'orch/internal/child.self="+script+"'", "orch/cmd/orch")
 	build.Env = append(os.Environ(), "GOOS=linux", "GOARCH=arm64", "CGO_ENABLED=0")
 	out, err := build.CombinedOutput()
 	require.NoError(t, err, string(out))

@@ -19,13 +19,11 @@ import (
 	"testing"
 
 	"orch/cmd/e2e"
+	"orch/internal/child"
 	"orch/playbooks/eval"
 )
 
 func TestMain(m *testing.M) {
-	if eval.IsChild(os.Args) { // the sandbox of the engine in this process
-		eval.ChildMain(eval.Program{})
-		return
-	}
+	child.Dispatch(child.Table{child.Eval: eval.Program{}.EvalMain, child.Strategy: eval.StrategyMain})
 	os.Exit(e2e.Main(m))
 }

@@ -26,12 +26,12 @@ func (d *Daemon) admission() *api.Admission {
 }
 
 // ProxyMain runs the proxy process, see agent/dataplane/proxy.
-func ProxyMain() {
+func ProxyMain(args []string) error {
 	w, err := ca.NewWallet(ca.Credentials{})
 	if err != nil {
 		panic(err) // empty credentials are valid
 	}
-	proxy.Main(wallet{w})
+	return proxy.Main(wallet{w}, args)
 }
 
 // wallet is the proxy process's.
