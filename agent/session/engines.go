@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 )
 
 // next returns the address of the engine to connect to: the leader if it is known, else each engine in turn.
@@ -45,7 +46,7 @@ func (s *keeper) learn(err error) {
 	if leader := refused.Meta().Get(api.LeaderHeader); leader != s.asked {
 		s.leader = leader
 	}
-	if reason := refused.Meta().Get(api.ReasonHeader); reason != "" && s.Refused != nil {
+	if reason := apiconnect.ReasonOf(err); reason != "" && s.Refused != nil {
 		s.Refused(reason)
 	}
 }

@@ -3,7 +3,6 @@ package clients
 import (
 	"context"
 	"crypto/ecdsa"
-	"errors"
 	"net/http"
 	"sync"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 	"orch/engine/security/ca"
 )
 
@@ -68,8 +68,7 @@ func walletCredentials(key *ecdsa.PrivateKey, creds *api.OperatorCredentials) ca
 func (r *renewer) renewAfter(ctx context.Context, err error) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var refused *connect.Error
-	if errors.As(err, &refused) && refused.Meta().Get(api.ReasonHeader) == api.ReasonRenew {
+	if apiconnect.ReasonOf(err) == api.ReasonRenew {
 		return r.renew(ctx) == nil
 	}
 	r.accepted = r.accepted || err == nil

@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 	"orch/internal/wake"
 )
 
@@ -47,7 +48,7 @@ func retryable(err error, procedure string) bool {
 	case !errors.As(err, &c):
 		return false
 	case connect.IsWireError(err):
-		return c.Meta().Get(api.ReasonHeader) == api.ReasonAgain
+		return apiconnect.ReasonOf(err) == api.ReasonAgain
 	}
 	return c.Code() == connect.CodeUnavailable && !api.PolicyOf(procedure).GetOnce()
 }

@@ -116,9 +116,7 @@ func (d *Daemon) requestLeave(ctx context.Context, abandonVolumes bool) error {
 	for {
 		_, err := client.Leave(ctx, connect.NewRequest(&api.LeaveRequest{AbandonVolumes: abandonVolumes}))
 		// Right after the handover, another engine may still forward the request to this one.
-		var refusal *connect.Error
-		again := errors.As(err, &refusal) && refusal.Meta().Get(api.ReasonHeader) == api.ReasonAgain
-		if !again || !wake.Sleep(ctx, 50*time.Millisecond) {
+		if apiconnect.ReasonOf(err) != api.ReasonAgain || !wake.Sleep(ctx, 50*time.Millisecond) {
 			return err
 		}
 	}

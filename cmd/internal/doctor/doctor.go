@@ -12,6 +12,7 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 )
 
 // Options limits an examination. The zero value examines everything.
@@ -40,7 +41,7 @@ func Examine(ctx context.Context, client clients.Cluster, options Options) (*Rep
 	p := &clusterStatus{now: time.Now()}
 	var refusal *connect.Error
 	switch err := p.fetch(ctx, client, options); {
-	case errors.As(err, &refusal) && refusal.Meta().Get(api.ReasonHeader) == api.ReasonNoQuorum:
+	case errors.As(err, &refusal) && apiconnect.ReasonOf(err) == api.ReasonNoQuorum:
 		p = &clusterStatus{now: p.now, info: &api.InfoResponse{Reason: refusal.Message()}}
 	case err != nil:
 		return nil, err

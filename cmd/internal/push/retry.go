@@ -11,6 +11,7 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 	"orch/internal/wake"
 )
 
@@ -80,5 +81,5 @@ func isTransient(err error) bool {
 			return true
 		}
 	}
-	return c.Meta().Get(api.ReasonHeader) == api.ReasonAgain
+	return apiconnect.ReasonOf(err) == api.ReasonAgain
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 )
 
 // nodeUpdate returns a command that changes the availability or the role of nodes. done ends "Node n1 is …".
@@ -52,7 +52,8 @@ func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role 
 		r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
 		if err != nil {
 			why = clients.Explain(err)
-			return role != api.RoleEngine && hasReason(err, api.ReasonWorker) // this host has demoted itself
+			// This host may have demoted itself.
+			return role != api.RoleEngine && apiconnect.ReasonOf(err) == api.ReasonWorker
 		}
 		if why = r.Header().Get(api.StaleHeader); why != "" { // a stale response may predate the change
 			return false
@@ -75,12 +76,6 @@ func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role 
 		return fmt.Errorf("node %q did not take on its new role: %s", n.Name, why)
 	}
 	return nil
-}
-
-// hasReason reports whether a request was refused for a reason, see api.ReasonHeader.
-func hasReason(err error, reason string) bool {
-	var refused *connect.Error
-	return errors.As(err, &refused) && refused.Meta().Get(api.ReasonHeader) == reason
 }
 
 func nodeLabel() *cobra.Command {

@@ -16,6 +16,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 )
 
 // nodeRmOptions are the flags of `orch node rm`.
@@ -60,7 +61,7 @@ func (o *nodeRmOptions) remove(cmd *cobra.Command, client clients.Cluster, name 
 	}
 	request := &api.DeleteNodeRequest{Node: name, Force: o.force, AbandonVolumes: o.abandonVolumes}
 	_, err := client.DeleteNode(ctx, connect.NewRequest(request))
-	if !hasReason(err, api.ReasonDemote) {
+	if apiconnect.ReasonOf(err) != api.ReasonDemote {
 		return err
 	}
 	r, err := client.UpdateNode(ctx, connect.NewRequest(&api.UpdateNodeRequest{Node: name, Role: api.RoleAgent}))
@@ -78,7 +79,7 @@ func (o *nodeRmOptions) remove(cmd *cobra.Command, client clients.Cluster, name 
 		if connect.CodeOf(err) == connect.CodeNotFound { // an earlier attempt has lost only its response
 			err = nil
 		}
-		return err == nil || hasReason(err, api.ReasonWorker)
+		return err == nil || apiconnect.ReasonOf(err) == api.ReasonWorker
 	})
 	if err != nil {
 		return fmt.Errorf("node %q is demoted, but not removed: %s; run this command again through another engine, "+
