@@ -25,6 +25,7 @@ var may = map[string][]string{
 	"internal/atomicfile":   {},
 	"internal/bytesize":     {},
 	"internal/child":        {},
+	"internal/diskspace":    {},
 	"internal/imagearchive": {},
 	"internal/dockerlogin":  {},
 	"internal/htpasswd":     {},
@@ -334,7 +335,7 @@ var shared = []string{"internal/wake", "internal/timeline", "internal/post", "in
 // basic packages may be imported by all, like the standard library; impureImports has the exceptions.
 var basic = []string{
 	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span",
-	"internal/child", "internal/shellwords", "internal/textfile",
+	"internal/child", "internal/diskspace", "internal/shellwords", "internal/textfile",
 }
 
 // roots may import anything: nothing is above them.
@@ -432,6 +433,7 @@ var impureImports = map[string]string{
 	"unsafe":                   "values need no tricks",
 	"orch/internal/atomicfile": "a decision depends on nothing outside",
 	"orch/internal/child":      "a decision depends on nothing outside",
+	"orch/internal/diskspace":  "a decision depends on nothing outside",
 	"orch/internal/sizelimit":  "a decision depends on nothing outside",
 	"orch/internal/wake":       "a decision takes no time",
 }

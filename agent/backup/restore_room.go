@@ -6,10 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"orch/engine/api"
 	"orch/internal/bytesize"
+	"orch/internal/diskspace"
 	"orch/internal/wake"
 )
 
@@ -21,12 +20,8 @@ const roomInterval = 100 * time.Millisecond
 
 // restoreRoom returns the free bytes of a folder's file system, and how many of them have to stay free.
 func restoreRoom(folder string) (free, reserve uint64, err error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(folder, &s); err != nil {
-		return 0, 0, fmt.Errorf("cannot read the free space of %s: %w", folder, err)
-	}
-	unit := uint64(s.Frsize)
-	return s.Bavail * unit, min(max(s.Blocks*unit/20, smallestRestoreReserve), largestRestoreReserve), nil
+	d, err := diskspace.Of(folder)
+	return d.Free, min(max(d.Size/20, smallestRestoreReserve), largestRestoreReserve), err
 }
 
 // withRoom calls write if a backup fits into a folder, and cancels it if the disk fills up all the same: nobody knows

@@ -7,11 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"orch/engine/api"
 	"orch/engine/api/layerchunk"
 	"orch/internal/bytesize"
+	"orch/internal/diskspace"
 	"orch/internal/imagearchive"
 )
 
@@ -51,11 +50,11 @@ func (b *Background) Supply(ctx context.Context, q *api.SupplyQuery) error {
 
 // checkRoom returns an error unless dir has room for the archive of an image.
 func checkRoom(dir string, image *api.Image) error {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(dir, &disk); err != nil {
-		return fmt.Errorf("cannot read the free space of %s: %w", dir, err)
+	disk, err := diskspace.Of(dir)
+	if err != nil {
+		return err
 	}
-	need, free := int64(spareRoom), int64(disk.Bavail)*int64(disk.Bsize)
+	need, free := int64(spareRoom), int64(disk.Free)
 	for _, layer := range image.Layers {
 		need += int64(layer.Size)
 	}

@@ -3,10 +3,10 @@ package usage
 import (
 	"fmt"
 
-	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/internal/diskspace"
 )
 
 // Node returns what the whole host uses, without its tasks. dir is a folder of the file system to measure.
@@ -22,19 +22,18 @@ func (r *Reader) Node(dir string) (*api.NodeUsage, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the host's memory: %w", err)
 	}
-	var disk unix.Statfs_t
-	if err := unix.Statfs(dir, &disk); err != nil {
-		return nil, fmt.Errorf("cannot read the size of the file system with %s: %w", dir, err)
+	disk, err := diskspace.Of(dir)
+	if err != nil {
+		return nil, err
 	}
 	t := cpu.CPUTotal
-	used := (disk.Blocks - disk.Bfree) * uint64(disk.Bsize)
 	return &api.NodeUsage{
 		Time:        timestamppb.Now(),
 		CpuSeconds:  t.User + t.Nice + t.System + t.IRQ + t.SoftIRQ + t.Steal,
 		Cpus:        uint32(len(cpu.CPU)),
 		MemoryUsed:  *memory.MemTotalBytes - *memory.MemAvailableBytes,
 		MemoryTotal: *memory.MemTotalBytes,
-		DiskUsed:    used,
-		DiskTotal:   used + disk.Bavail*uint64(disk.Bsize), // without what is reserved for root, like df's percentage
+		DiskUsed:    disk.Used,
+		DiskTotal:   disk.Used + disk.Free, // without what is reserved for root, like df's percentage
 	}, nil
 }

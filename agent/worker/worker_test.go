@@ -19,6 +19,7 @@ import (
 	"orch/agent/task"
 	"orch/agent/worker"
 	"orch/engine/api"
+	"orch/internal/diskspace"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -82,7 +83,7 @@ func (r *rig) begin() {
 		Logger: slog.New(slog.DiscardHandler),
 		Archive: logarchive.Open(logarchive.Config{
 			Dir: r.logDir, Size: 1 << 20, Logger: slog.Default(),
-			Disk: func() (logarchive.Disk, error) { return logarchive.Disk{Size: 1 << 30, Free: 1 << 30}, nil },
+			Disk: func() (diskspace.Space, error) { return diskspace.Space{Size: 1 << 30, Free: 1 << 30}, nil },
 		}),
 	})
 	ctx, cancel := context.WithCancel(context.Background())

@@ -6,31 +6,19 @@ import (
 	"fmt"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"orch/agent/volume/copier"
 	"orch/agent/volume/copyjob"
 	"orch/internal/bytesize"
+	"orch/internal/diskspace"
 )
-
-// disk is the size and the free space of a file system, in bytes.
-type disk struct{ size, free uint64 }
-
-func diskOf(path string) (disk, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(path, &st); err != nil {
-		return disk{}, fmt.Errorf("cannot measure the free space of %q: %w", path, err)
-	}
-	return disk{size: st.Blocks * uint64(st.Frsize), free: st.Bavail * uint64(st.Frsize)}, nil
-}
 
 // maxReserve is the most space that a snapshot leaves to tasks. On a small disk, it leaves a twentieth.
 const maxReserve = 5 << 30
 
-func (d disk) reserve() uint64 { return min(d.size/20, maxReserve) }
+func reserve(d diskspace.Space) uint64 { return min(d.Size/20, maxReserve) }
 
 // hasPlenty reports whether a disk has room for copies that nothing needs now.
-func (d disk) hasPlenty() bool { return d.free >= min(d.size/5, 20*maxReserve) }
+func hasPlenty(d diskspace.Space) bool { return d.Free >= min(d.Size/5, 20*maxReserve) }
 
 // noRoom is the error of a pass that would use up the reserve. Another one may succeed once space was freed.
 type noRoom struct{ dir, why string }
@@ -50,7 +38,7 @@ const perFile = 4 << 10
 
 // checkRoom fails if making one folder equal to another would use up the reserve.
 func checkRoom(ctx context.Context, from, to string) error {
-	d, err := diskOf(to)
+	d, err := diskspace.Of(to)
 	if err != nil {
 		return err
 	}
@@ -63,15 +51,15 @@ func checkRoom(ctx context.Context, from, to string) error {
 		return s.Size + s.Files*perFile, err
 	}
 	need, err := space(from)
-	if err != nil || need+d.reserve() <= d.free {
+	if err != nil || need+reserve(d) <= d.Free {
 		return err
 	}
 	has, _ := space(to) // what it couldn't measure counts as missing
-	if need -= min(need, has); need+d.reserve() <= d.free {
+	if need -= min(need, has); need+reserve(d) <= d.Free {
 		return nil
 	}
 	return noRoom{to, fmt.Sprintf("it needs %s and leaves %s to tasks, but only %s is free",
-		format(need), format(d.reserve()), format(d.free))}
+		format(need), format(reserve(d)), format(d.Free))}
 }
 
 func format(bytes uint64) string { return bytesize.Format(int64(bytes)) }
@@ -91,9 +79,9 @@ func (g *roomGuard) check(s Stats) error {
 		return nil
 	}
 	g.next = written + guardInterval
-	d, err := diskOf(g.dir)
-	if err != nil || d.free >= d.reserve() {
+	d, err := diskspace.Of(g.dir)
+	if err != nil || d.Free >= reserve(d) {
 		return err
 	}
-	return noRoom{g.dir, "the last " + format(d.reserve()) + " is left to tasks"}
+	return noRoom{g.dir, "the last " + format(reserve(d)) + " is left to tasks"}
 }

@@ -13,6 +13,7 @@ import (
 
 	"orch/agent/volume/copier"
 	"orch/engine/api"
+	"orch/internal/diskspace"
 	"orch/internal/wake"
 )
 
@@ -106,9 +107,9 @@ func (s *Store) create(entry, from string) error {
 
 // hasMoreRoom reports whether a folder is on another disk than a second one, and that has more free space.
 func hasMoreRoom(dir, other string) bool {
-	a, errA := diskOf(dir)
-	b, errB := diskOf(other)
-	return errA == nil && errB == nil && a.size != b.size && a.free > b.free
+	a, errA := diskspace.Of(dir)
+	b, errB := diskspace.Of(other)
+	return errA == nil && errB == nil && a.Size != b.Size && a.Free > b.Free
 }
 
 // discard takes an entry out of use in one step, so that no backup reads a copy that is half deleted.

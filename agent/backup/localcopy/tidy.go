@@ -11,6 +11,7 @@ import (
 
 	"orch/agent/volume/copier"
 	"orch/engine/api"
+	"orch/internal/diskspace"
 	"orch/internal/wake"
 )
 
@@ -102,8 +103,8 @@ func (s *Store) isUnwanted(name string, orders *api.VolumeOrders, mayResume bool
 	if orders != nil && !slices.ContainsFunc(orders.Volumes, isHere) || time.Since(s.usedAt(name)) > maxIdle {
 		return true
 	}
-	d, err := diskOf(filepath.Join(s.Dir, name))
-	return err == nil && !d.hasPlenty() && !mayResume
+	d, err := diskspace.Of(filepath.Join(s.Dir, name))
+	return err == nil && !hasPlenty(d) && !mayResume
 }
 
 // purge deletes the entries that were discarded.

@@ -18,15 +18,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"orch/internal/diskspace"
 	"orch/internal/wake"
 )
 
 // Config is the configuration of an archive. The zero value keeps nothing.
 type Config struct {
 	Dir    string
-	Size   uint64               // bytes that the logs may take, until Resize; 0: none is kept
-	Disk   func() (Disk, error) // nil: it measures the file system of Dir
-	Now    func() time.Time     // the wall clock; nil: time.Now
+	Size   uint64                          // bytes that the logs may take, until Resize; 0: none is kept
+	Disk   func() (diskspace.Space, error) // nil: it measures the file system of Dir
+	Now    func() time.Time                // the wall clock; nil: time.Now
 	Logger *slog.Logger
 }
 
@@ -48,7 +49,7 @@ type Archive struct {
 // Open returns the archive in a folder, which it creates once there is something to store.
 func Open(cfg Config) *Archive {
 	if cfg.Disk == nil {
-		cfg.Disk = func() (Disk, error) { return diskOf(cfg.Dir) }
+		cfg.Disk = func() (diskspace.Space, error) { return diskspace.Of(cfg.Dir) }
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now

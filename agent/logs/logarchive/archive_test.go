@@ -20,6 +20,7 @@ import (
 	"orch/agent/logs/logarchive"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/diskspace"
 	"orch/internal/wake"
 )
 
@@ -62,8 +63,8 @@ func (r *rig) restart() {
 	r.Archive = logarchive.Open(logarchive.Config{
 		Dir: r.dir, Size: 1 << 30, Logger: slog.New(slog.DiscardHandler),
 		Now: func() time.Time { return time.Now().Add(time.Duration(r.ahead.Load())) },
-		Disk: func() (logarchive.Disk, error) {
-			return logarchive.Disk{Size: 1000 << 20, Free: uint64(int(r.free.Load()) - 4096*len(r.files()))}, nil
+		Disk: func() (diskspace.Space, error) {
+			return diskspace.Space{Size: 1000 << 20, Free: uint64(int(r.free.Load()) - 4096*len(r.files()))}, nil
 		},
 	})
 }
@@ -253,9 +254,9 @@ func TestChains(t *testing.T) {
 func TestOnlyANewSizeWakesTheArchive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var scans atomic.Int32
-		a := logarchive.Open(logarchive.Config{Size: 1, Disk: func() (logarchive.Disk, error) {
+		a := logarchive.Open(logarchive.Config{Size: 1, Disk: func() (diskspace.Space, error) {
 			scans.Add(1)
-			return logarchive.Disk{}, nil
+			return diskspace.Space{}, nil
 		}})
 		go a.Run(t.Context())
 		for _, size := range []uint64{1, 2, 2} {

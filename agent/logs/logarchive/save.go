@@ -35,7 +35,7 @@ func (a *Archive) Save(ctx context.Context, t Task, from Source, tail int) error
 		return err
 	}
 	a.tidy()
-	if d, err := a.cfg.Disk(); err != nil || d.Free < d.reserve() {
+	if d, err := a.cfg.Disk(); err != nil || d.Free < reserve(d) {
 		return cmp.Or(err, errDiskFull)
 	}
 	f, err := os.CreateTemp(a.cfg.Dir, "*"+unfinished)
@@ -89,7 +89,7 @@ func (b *boundedFile) Write(p []byte) (int, error) {
 	if b.written += int64(len(p)); onDisk(b.written) > b.a.size.Load()/4 { // one log must not evict all others
 		return 0, errTooLarge
 	}
-	if d, err := b.a.cfg.Disk(); err != nil || d.Free < d.reserve()/2 {
+	if d, err := b.a.cfg.Disk(); err != nil || d.Free < reserve(d)/2 {
 		return 0, cmp.Or(err, errDiskFull)
 	}
 	return b.f.Write(p)

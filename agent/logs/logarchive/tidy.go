@@ -1,11 +1,10 @@
 package logarchive
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"orch/internal/diskspace"
 )
 
 const (
@@ -15,18 +14,7 @@ const (
 	maxReserve = 10 << 30
 )
 
-// Disk is the size and the free space of a file system, in bytes.
-type Disk struct{ Size, Free uint64 }
-
-func (d Disk) reserve() uint64 { return min(d.Size/10, maxReserve) }
-
-func diskOf(dir string) (Disk, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return Disk{}, fmt.Errorf("cannot measure the free space of %q: %w", dir, err)
-	}
-	return Disk{Size: st.Blocks * uint64(st.Frsize), Free: st.Bavail * uint64(st.Frsize)}, nil
-}
+func reserve(d diskspace.Space) uint64 { return min(d.Size/10, maxReserve) }
 
 // steadyFor is how long the wall clock must run without a jump before logs expire by it.
 const steadyFor = time.Hour
@@ -48,8 +36,8 @@ func (a *Archive) tidy() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	room := a.size.Load()
-	if d, err := a.cfg.Disk(); err == nil && d.Free < d.reserve() { // Save reports an error
-		room = min(room, a.used-min(a.used, d.reserve()-d.Free))
+	if d, err := a.cfg.Disk(); err == nil && d.Free < reserve(d) { // Save reports an error
+		room = min(room, a.used-min(a.used, reserve(d)-d.Free))
 	}
 	const life = keptDays * 24 * time.Hour
 	wall, now, count := a.cfg.Now(), time.Now(), len(a.logs)

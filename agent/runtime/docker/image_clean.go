@@ -7,12 +7,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/image"
 
 	"orch/agent/image/clean"
+	"orch/internal/diskspace"
 )
 
 // lockImage keeps other loads, pulls and removals of an image out, however they spell its name.
@@ -151,10 +151,6 @@ func (r *Runtime) DiskUse(ctx context.Context) (float64, error) {
 	if err != nil || is.root == "" || is.elsewhere || is.desktop || !r.isLocal() {
 		return 0, r.plain(err)
 	}
-	var fs syscall.Statfs_t
-	if err := syscall.Statfs(is.root, &fs); err != nil {
-		return 0, fmt.Errorf("cannot measure the disk of %s: %w", is.root, err)
-	}
-	used := fs.Blocks - fs.Bfree
-	return float64(used) / float64(max(used+fs.Bavail, 1)), nil
+	d, err := diskspace.Of(is.root)
+	return float64(d.Used) / float64(max(d.Used+d.Free, 1)), err
 }

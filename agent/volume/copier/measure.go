@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"orch/internal/diskspace"
 )
 
 // Measure returns the Size and the Files of a folder. If it fails or ctx ends, it returns what it has counted so far.
@@ -45,12 +47,11 @@ func measure(ctx context.Context, path string, step func() error) (stats Stats, 
 // doesn't exist yet, its nearest parent counts.
 func Free(path string) (uint64, error) {
 	for {
-		var st unix.Statfs_t
-		err := unix.Statfs(path, &st)
+		d, err := diskspace.Of(path)
 		if parent := filepath.Dir(path); errors.Is(err, fs.ErrNotExist) && parent != path {
 			path = parent
 			continue
 		}
-		return st.Bavail * uint64(st.Frsize), failure("measure the free space of", path, err)
+		return d.Free, err
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"orch/internal/diskspace"
 )
 
 const (
@@ -55,19 +57,19 @@ func files() (err error) {
 }
 
 func disk(dir string) error {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return fmt.Errorf("it cannot read its data folder: %w", err)
+	d, err := diskspace.Of(dir)
+	if err != nil {
+		return fmt.Errorf("it cannot read its data folder: %w", errors.Unwrap(err))
 	}
-	free := s.Bavail
+	free := d.Free
 	if os.Geteuid() == 0 {
-		free = s.Bfree // the reserve is root's
+		free = d.Size - d.Used // the reserve is root's
 	}
 	switch err := unix.Access(dir, unix.W_OK); {
 	case err != nil:
 		return fmt.Errorf("it cannot write its data folder %s: %w", dir, err)
-	case free*uint64(s.Bsize) < spareDisk:
-		return fmt.Errorf("the disk of %s is full: %d MiB are free", dir, free*uint64(s.Bsize)>>20)
+	case free < spareDisk:
+		return fmt.Errorf("the disk of %s is full: %d MiB are free", dir, free>>20)
 	}
 	return nil
 }

@@ -1,0 +1,21 @@
+// Package diskspace measures file systems.
+package diskspace
+
+import (
+	"io/fs"
+
+	"golang.org/x/sys/unix"
+)
+
+// Space describes a file system in bytes, like the columns of df. What is neither used nor free is reserved for root.
+type Space struct{ Size, Used, Free uint64 }
+
+// Of measures the file system that holds a path. Its error is an *fs.PathError.
+func Of(path string) (Space, error) {
+	var s unix.Statfs_t
+	if err := unix.Statfs(path, &s); err != nil {
+		return Space{}, &fs.PathError{Op: "cannot read the free space of", Path: path, Err: err}
+	}
+	unit := blockSize(&s)
+	return Space{Size: s.Blocks * unit, Used: (s.Blocks - s.Bfree) * unit, Free: s.Bavail * unit}, nil
+}
