@@ -31,6 +31,7 @@ var may = map[string][]string{
 	"internal/htpasswd":     {},
 	"internal/locks":        {},
 	"internal/post":         {},
+	"internal/prose":        {},
 	"internal/ratelimit":    {},
 	"internal/shellwords":   {},
 	"internal/sizelimit":    {},
@@ -335,7 +336,7 @@ var shared = []string{"internal/wake", "internal/timeline", "internal/post", "in
 // basic packages may be imported by all, like the standard library; impureImports has the exceptions.
 var basic = []string{
 	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span",
-	"internal/child", "internal/diskspace", "internal/shellwords", "internal/textfile",
+	"internal/child", "internal/diskspace", "internal/prose", "internal/shellwords", "internal/textfile",
 }
 
 // roots may import anything: nothing is above them.

@@ -14,6 +14,7 @@ import (
 	"orch/agent/dataplane/endpoints"
 	"orch/agent/dataplane/overlay"
 	"orch/engine/api"
+	"orch/internal/prose"
 )
 
 // resolveTimeout is longer than the DNS server holds the queries of a task that has just started.
@@ -121,7 +122,7 @@ func reportProbes(results []probed, nodes []*api.EndpointNode, found report) {
 		}
 	}
 	if len(resolved) > 0 {
-		found("", api.CheckDNS, nil, "tasks resolve names on "+listed(resolved))
+		found("", api.CheckDNS, nil, "tasks resolve names on "+prose.First(3, resolved))
 	}
 	for _, peer := range nodes {
 		var reached []string
@@ -136,7 +137,7 @@ func reportProbes(results []probed, nodes []*api.EndpointNode, found report) {
 			}
 		}
 		if len(reached) > 0 {
-			found(peer.Name, api.CheckOverlay, nil, "frames reach its tasks on "+listed(reached))
+			found(peer.Name, api.CheckOverlay, nil, "frames reach its tasks on "+prose.First(3, reached))
 		}
 	}
 }
@@ -159,13 +160,4 @@ func (r probed) failure(peer *api.EndpointNode) error {
 	}
 	return silence{seen, fmt.Sprintf("allow UDP %d in both directions between this node and %s, and forwarding "+
 		"within %s", overlay.PlainPort, peer.Address, bridge)}
-}
-
-// listed joins the first few of some texts.
-func listed(all []string) string {
-	const maxListed = 3
-	if len(all) > maxListed {
-		return fmt.Sprintf("%s and %d more", strings.Join(all[:maxListed], ", "), len(all)-maxListed)
-	}
-	return strings.Join(all, ", ")
 }

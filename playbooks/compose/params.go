@@ -3,6 +3,8 @@ package compose
 import (
 	"slices"
 	"strings"
+
+	"orch/internal/prose"
 )
 
 // This file decides what each use of a variable becomes: a secret, a param, or its value. With the defaults of the
@@ -36,7 +38,7 @@ func (im *importer) settle() {
 			v.asText = v.asText || !isQuantity(u.path)
 			if im.markNested(u.from); u.from.Nested != "" && u.from.Own == "" && v.has && !im.project.Run {
 				im.note(u.path, "the default of %s has the current value of %s", v.name,
-					listed(strings.Fields(u.from.Nested)))
+					prose.List(strings.Fields(u.from.Nested)))
 			}
 			if im.project.Run && u.from.Unset != "" {
 				unset := Use{Unset: u.from.Unset, Failure: u.from.Failure}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/prose"
 )
 
 // stack returns the name of the stack.
@@ -110,7 +111,7 @@ func (im *importer) playbook() *Playbook {
 
 // doc returns the playbook's own documentation.
 func (im *importer) doc() statement {
-	text := fmt.Sprintf("The stack %s, imported from %s.", im.stack(), listed(im.project.Files))
+	text := fmt.Sprintf("The stack %s, imported from %s.", im.stack(), prose.List(im.project.Files))
 	var create []string
 	for _, s := range im.secrets.all {
 		if s.printed && !im.ownsSecrets() {
@@ -202,16 +203,7 @@ func several(words []string, others string) string {
 	if n := len(words); n > 4 {
 		return fmt.Sprintf("%s and %d %s", strings.Join(words[:3], ", "), n-3, others)
 	}
-	return listed(words)
-}
-
-// listed returns words as text: a, b and c.
-func listed(words []string) string {
-	last := len(words) - 1
-	if last < 1 {
-		return strings.Join(words, "")
-	}
-	return strings.Join(words[:last], ", ") + " and " + words[last]
+	return prose.List(words)
 }
 
 // ordered returns the services that the playbook declares, each after those that it refers to.

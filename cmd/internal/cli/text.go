@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/internal/prose"
 )
 
 // Counted returns a number with its noun: "1 task", "2 tasks".
@@ -79,11 +81,8 @@ func digits(s string) int {
 // FirstFew lists some names, and counts the rest.
 func FirstFew(names []string) string {
 	const shown = 3
-	switch n := len(names); {
-	case n > shown+1:
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), n-shown)
-	case n > 1:
-		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	if len(names) > shown+1 {
+		return prose.First(shown, names)
 	}
-	return strings.Join(names, "")
+	return prose.List(names)
 }

@@ -14,6 +14,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/prose"
 	"orch/internal/restic"
 )
 
@@ -233,10 +234,4 @@ func (p *probe) warn(format string, args ...any) {
 // says reports whether a node's error, of which only the text arrives, is of a kind.
 func says(err, kind error) bool { return err != nil && strings.Contains(err.Error(), kind.Error()) }
 
-func names(all []string) string {
-	const shown = 5
-	if len(all) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(all[:shown], ", "), len(all)-shown)
-	}
-	return strings.Join(all, ", ")
-}
+func names(all []string) string { return prose.First(5, all) }

@@ -7,6 +7,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/prose"
 	"orch/internal/spelling"
 )
 
@@ -33,7 +34,7 @@ func (c *dataCheck) backups(fromPlaybook bool) {
 		} else if names := c.withoutRestic(vol); names != nil {
 			c.report(tolerated, vol.Backup.Origin, "volume %q can't be backed up, as restic is missing on %s: run "+
 				"`orch bootstrap --install-restic`, or install it there, as with `apt-get install restic`",
-				vol.Name, someOf(names))
+				vol.Name, prose.First(maxNamed, names))
 		}
 	}
 }

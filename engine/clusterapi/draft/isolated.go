@@ -10,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/prose"
 )
 
 // awaitFacts waits until a node has reported its runtimes, if the stack needs connections to containers.
@@ -99,5 +100,5 @@ func podmanWarnings(v state.View, stack *api.StackSpec) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("warning: Podman on %s is not supported: %s. Install Docker Engine instead.",
-		someOf(names), spec.PodmanLimits)}
+		prose.First(maxNamed, names), spec.PodmanLimits)}
 }

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/prose"
 )
 
 // missingLabels returns warnings about node labels that services read, and that nodes lack which
@@ -29,7 +29,7 @@ func missingLabels(v state.View, stack *api.StackSpec) []string {
 			warnings = append(warnings, spec.Problem{Origin: svc.Origin, Text: fmt.Sprintf(
 				"warning: service %q reads the node label %q, which is empty on %s: "+
 					"set it with `orch node label %s %s=VALUE`",
-				svc.Name, label, someOf(without), without[0], label)}.Error())
+				svc.Name, label, prose.First(maxNamed, without), without[0], label)}.Error())
 		}
 	}
 	return warnings
@@ -48,11 +48,3 @@ func labelsOf(svc *api.ServiceSpec, configs []*api.ConfigSpec) []string {
 
 // maxNamed is how many nodes a warning names.
 const maxNamed = 5
-
-// someOf joins names; of many, only the first ones.
-func someOf(names []string) string {
-	if len(names) > maxNamed {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
-	}
-	return strings.Join(names, ", ")
-}

@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/prose"
 )
 
 // formerSecretMode is the mode that earlier versions of orch gave to a secret without one.
@@ -57,7 +58,7 @@ func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.St
 		d.Warnings = append(d.Warnings, fmt.Sprintf(
 			"note: the secret files of %s keep the earlier default mode, 0o400, until the service is next updated. "+
 				"Set mode = 0o444 to make them readable for all users in its tasks now, or mode = 0o400 to keep them "+
-				"private.", someOf(kept)))
+				"private.", prose.First(maxNamed, kept)))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/volume/place"
+	"orch/internal/prose"
 )
 
 // together refuses a group that can't run on one node.
@@ -18,7 +19,7 @@ func (c *dataCheck) together(g *place.Group) {
 	for _, name := range g.Shared {
 		shared = append(shared, describedName(name))
 	}
-	tie := fmt.Sprintf("%s share %s, so they have to run on one node", namesOf(services), listed(shared))
+	tie := fmt.Sprintf("%s share %s, so they have to run on one node", namesOf(services), prose.List(shared))
 	old := c.formerGroup(g)
 	if rows := c.rowsOfGroup(g); len(rows) > 1 {
 		c.apart(g, tie, rows, old != nil)
@@ -97,11 +98,11 @@ func (c *dataCheck) apart(g *place.Group, tie string, rows []*api.Volume, joined
 			c.report(true, origin, "%s, but the nodes %s each have a copy of %s, and tasks only see the one on their "+
 				"node; to keep one copy, remove the stack, run `orch volume rm %s --node NODE` for the others, "+
 				"and deploy it again",
-				tie, listed(nodes), describedName(name), id)
+				tie, prose.List(nodes), describedName(name), id)
 			return
 		}
 		c.report(false, origin, "%s, but the nodes %s each have a copy of %s: run the new service near the one that "+
-			"has them, or put task.slot into the name", tie, listed(nodes), describedName(name))
+			"has them, or put task.slot into the name", tie, prose.List(nodes), describedName(name))
 		return
 	}
 	a, b := rows[0], rows[1]
@@ -182,13 +183,5 @@ func namesOf(services []*api.ServiceSpec) string {
 	for _, svc := range services {
 		names[fmt.Sprintf("%q", svc.Name)] = true
 	}
-	return listed(slices.Sorted(maps.Keys(names)))
-}
-
-// listed returns "a, b and c".
-func listed(all []string) string {
-	if n := len(all) - 1; n > 0 {
-		return strings.Join(all[:n], ", ") + " and " + all[n]
-	}
-	return strings.Join(all, "")
+	return prose.List(slices.Sorted(maps.Keys(names)))
 }
