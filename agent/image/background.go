@@ -74,7 +74,7 @@ func (b *Background) Prefetch(q *api.PrefetchQuery) error {
 			}
 		})
 		if err != nil {
-			return fmt.Errorf("cannot prefetch image %s: %w", short(ref.Id), err)
+			return fmt.Errorf("cannot prefetch image %s: %w", imagearchive.ShortID(ref.Id), err)
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/layerchunk"
 	"orch/internal/bytesize"
+	"orch/internal/imagearchive"
 )
 
 var errMismatch = errors.New("its content doesn't match its hash")
@@ -43,7 +44,7 @@ func (f *fetcher) fetch(ctx context.Context, diffID string, size int64, w io.Wri
 	var failed engines.Failures // since the last progress or pause
 	for since := time.Now(); t.offset < size; {
 		if len(failed) >= len(f.order) {
-			failure := fmt.Errorf("no engine can provide layer %s: %w", short(diffID), failed)
+			failure := fmt.Errorf("no engine can provide layer %s: %w", imagearchive.ShortID(diffID), failed)
 			if err := f.await(ctx, f.image, since, failure); err != nil {
 				return err
 			}
@@ -68,7 +69,7 @@ func (f *fetcher) fetch(ctx context.Context, diffID string, size int64, w io.Wri
 	}
 	if fmt.Sprintf("sha256:%x", hash.Sum(nil)) != diffID {
 		f.rotate()
-		return fmt.Errorf("layer %s is damaged: %w", short(diffID), errMismatch)
+		return fmt.Errorf("layer %s is damaged: %w", imagearchive.ShortID(diffID), errMismatch)
 	}
 	return nil
 }
@@ -129,6 +130,3 @@ func (f *fetcher) write(t *transfer, frame []byte) error {
 	f.watchers.report(f.image, bytesize.Progress(f.done, f.total))
 	return nil
 }
-
-// short returns the part of a valid digest that Docker displays.
-func short(id string) string { return id[len("sha256:"):][:12] }

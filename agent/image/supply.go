@@ -30,7 +30,7 @@ func (b *Background) Supply(ctx context.Context, q *api.SupplyQuery) error {
 	if found, err := b.cfg.Runtime.HasImage(ctx, id); err != nil {
 		return err
 	} else if !found {
-		return fmt.Errorf("image %s is not on this node", short(id))
+		return fmt.Errorf("image %s is not on this node", imagearchive.ShortID(id))
 	}
 	if len(q.DiffIds) == 0 {
 		return nil
@@ -60,7 +60,7 @@ func checkRoom(dir string, image *api.Image) error {
 	}
 	if free < need {
 		return fmt.Errorf("saving image %s needs %s in %s, which has %s free",
-			short(image.Id), bytesize.Format(need), dir, bytesize.Format(free))
+			imagearchive.ShortID(image.Id), bytesize.Format(need), dir, bytesize.Format(free))
 	}
 	return nil
 }

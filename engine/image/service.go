@@ -18,6 +18,7 @@ import (
 	"orch/engine/api/apiconnect"
 	"orch/engine/image/layerfile"
 	"orch/engine/state"
+	"orch/internal/imagearchive"
 	"orch/internal/wake"
 )
 
@@ -135,5 +136,4 @@ func diffIDs(layers []*api.Layer) []string {
 	return ids
 }
 
-// short abbreviates an id as Docker does.
-func short(id string) string { return fmt.Sprintf("%.12s", id[min(len(id), len("sha256:")):]) }
+var short = imagearchive.ShortID

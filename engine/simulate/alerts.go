@@ -65,7 +65,7 @@ func (p *Played) notify(v state.View, d state.Delta) {
 		for _, e := range event.Describe(d) {
 			if e.Time = timestamppb.New(p.last); webhook.Wants(h, e) {
 				p.Notifications = append(p.Notifications,
-					Notification{short(h.Name), e.Type, webhook.Fill(h.Template, "", e), p.last.Sub(p.started)})
+					Notification{rollout.Short(h.Name), e.Type, webhook.Fill(h.Template, "", e), p.last.Sub(p.started)})
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -76,7 +77,9 @@ func (r *run) move(m Move) error {
 		}
 		return err
 	}
-	played := &PlayedMove{Volumes: []string{short(m.Volume)}, From: m.From, To: m.To, Outcome: api.OutcomeSucceeded}
+	played := &PlayedMove{
+		Volumes: []string{rollout.Short(m.Volume)}, From: m.From, To: m.To, Outcome: api.OutcomeSucceeded,
+	}
 	r.out.Moves = append(r.out.Moves, played)
 	if refusal := (*state.Refusal)(nil); errors.As(err, &refusal) {
 		played.Outcome, played.Reason = "refused", refusal.Text

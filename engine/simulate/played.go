@@ -233,7 +233,7 @@ func (p *Played) op(v state.View, places map[string]string, op *api.Op) PlayedOp
 	}
 	for _, ids := range [][]string{op.Slots, op.Failed, op.Removed} {
 		for i := range ids {
-			ids[i] = short(ids[i])
+			ids[i] = rollout.Short(ids[i])
 		}
 	}
 	out := PlayedOp{Op: op, On: nodes, At: op.BegunAt.AsTime().Sub(p.started), Ended: -1}
@@ -248,7 +248,7 @@ func (p *Played) tasks(v state.View, svc *api.Service) []PlayedTask {
 	for _, t := range v.TasksOf(svc.Id) {
 		if st := t.Status.GetState(); !state.Ended(st) {
 			all = append(all, PlayedTask{
-				Slot: short(t.SlotId), Node: v.Node(t.NodeId).GetName(), State: api.StateName(st),
+				Slot: rollout.Short(t.SlotId), Node: v.Node(t.NodeId).GetName(), State: api.StateName(st),
 				Version: p.play.version(t),
 				Serving: state.Serving(t) && v.Node(t.NodeId).GetStatus() == api.NodeUp,
 			})
@@ -258,15 +258,6 @@ func (p *Played) tasks(v state.View, svc *api.Service) []PlayedTask {
 		return cmp.Or(state.CompareSlots(a.Slot, b.Slot), cmp.Compare(a.Version, b.Version))
 	})
 	return all
-}
-
-// short returns a slot's or service's id without its stack.
-func short(id string) string {
-	_, name, ok := strings.Cut(id, "/")
-	if !ok {
-		return id
-	}
-	return name
 }
 
 // Ending returns the results without times and places, as text: killing a leader must not change

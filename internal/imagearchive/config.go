@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -66,3 +67,6 @@ func CheckID(id string) error {
 	}
 	return nil
 }
+
+// ShortID abbreviates the ID of an image or a layer as Docker does.
+func ShortID(id string) string { return fmt.Sprintf("%.12s", strings.TrimPrefix(id, "sha256:")) }

@@ -7,19 +7,17 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/engine/api"
+	"orch/internal/imagearchive"
 )
 
 // SplitImageKey returns the short id or digest and the name in the key of a node's image, or "-" for each.
 func SplitImageKey(key string) (id, name string) {
 	if strings.HasPrefix(key, "sha256:") {
-		return ShortImageID(key), "-"
+		return imagearchive.ShortID(key), "-"
 	}
 	name, digest, _ := strings.Cut(key, "@")
-	return cmp.Or(ShortImageID(digest), "-"), name
+	return cmp.Or(imagearchive.ShortID(digest), "-"), name
 }
-
-// ShortImageID returns the start of an image's id or digest.
-func ShortImageID(id string) string { return cli.ShortID(strings.TrimPrefix(id, "sha256:")) }
 
 // ImageSize returns the uncompressed size of an image in bytes.
 func ImageSize(image *api.Image) (size uint64) {

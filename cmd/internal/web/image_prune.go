@@ -15,6 +15,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/internal/imagearchive"
 )
 
 var imageActions = map[string]action{"prune-images": pruneImages}
@@ -62,7 +63,8 @@ func planPrune(ctx context.Context, c clients.Cluster) (*api.ImagePrune, error) 
 func pruneRows(cs *clusterState, plan *api.ImagePrune) (rows []row) {
 	for _, image := range plan.Stored {
 		rows = append(rows, row{image.Stack + ":" + image.Id, []cell{
-			{Text: "build of " + image.Stack, IsCode: true, Note: render.ShortImageID(image.Id)}, {Text: "the engines"},
+			{Text: "build of " + image.Stack, IsCode: true, Note: imagearchive.ShortID(image.Id)},
+			{Text: "the engines"},
 			{Text: sizeText(render.ImageSize(image))}, {},
 		}})
 	}

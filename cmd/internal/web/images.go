@@ -17,6 +17,7 @@ import (
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/imagearchive"
 )
 
 // imagesEvery is the time between two lists of images, for which all nodes ask their Docker.
@@ -77,7 +78,7 @@ func builtImagesTable(
 		return min(len(a.Engines), 1) - min(len(b.Engines), 1)
 	})
 	return pagedTable(t, "built", all, q, func(l *api.ListedImage) row {
-		image, id := l.Image, render.ShortImageID(l.Image.Id)
+		image, id := l.Image, imagearchive.ShortID(l.Image.Id)
 		copies := cell{State: badge{fmt.Sprintf("%d of %d", len(l.Engines), r.Engines), good}}
 		switch {
 		case len(l.Engines) == 0:

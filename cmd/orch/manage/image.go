@@ -16,6 +16,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/internal/bytesize"
+	"orch/internal/imagearchive"
 )
 
 func imageCommand() *cobra.Command {
@@ -71,7 +72,7 @@ func imageTable(r *api.ListImagesResponse) *cli.Table {
 		if len(l.Engines) == 0 {
 			note = "no engine that answered has all of its layers; see `orch doctor`."
 		}
-		t.Add(render.ShortImageID(l.Image.Id), l.Image.Stack, list(l.Names),
+		t.Add(imagearchive.ShortID(l.Image.Id), l.Image.Stack, list(l.Names),
 			bytesize.Short(render.ImageSize(l.Image)), list(render.NumberRanges(l.Releases)),
 			fmt.Sprintf("%d/%d", len(l.Engines), r.Engines), fmt.Sprint(len(l.Nodes)),
 			l.Image.Platform, cli.Ago(l.Image.PushedAt), list(l.Engines), list(l.Nodes), note)

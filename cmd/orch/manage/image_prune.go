@@ -14,6 +14,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/internal/bytesize"
+	"orch/internal/imagearchive"
 )
 
 type imagePruneOptions struct {
@@ -104,7 +105,7 @@ func planImagePrune(ctx context.Context, client clients.Cluster) (*api.ImagePrun
 func pruneTable(plan *api.ImagePrune) *cli.Table {
 	t := &cli.Table{Header: []string{"ID", "IMAGE", "ON", "SIZE", "UNUSED FOR"}}
 	for _, image := range plan.Stored {
-		t.Add(render.ShortImageID(image.Id), "build of "+image.Stack, "engines",
+		t.Add(imagearchive.ShortID(image.Id), "build of "+image.Stack, "engines",
 			bytesize.Short(render.ImageSize(image)), "-")
 	}
 	for _, image := range plan.OnNodes {
