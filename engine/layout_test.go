@@ -454,6 +454,25 @@ var endless = map[string]string{ // call -> the file that may have it
 	"wgctrl.New": "agent/dataplane/wireguard/control.go",
 }
 
+// single lists pieces of source text that only one package may have, except in tests. All others call that package.
+var single = map[string]string{
+	".Bavail":                      "internal/diskspace",
+	"Meta().Get(api.ReasonHeader)": "engine/api/apiconnect",
+	"`'\\''`":                      "internal/shellwords",
+}
+
+func TestHelpersStaySingle(t *testing.T) {
+	for _, f := range files(t) {
+		text, err := os.ReadFile(filepath.Join("..", f.name))
+		must(t, err)
+		for piece, pkg := range single {
+			if !f.test && f.pkg != pkg && strings.Contains(string(text), piece) {
+				t.Errorf("%s has %s: use %s", f.name, piece, pkg)
+			}
+		}
+	}
+}
+
 type file struct {
 	pkg, name string
 	test      bool
