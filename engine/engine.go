@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"orch/engine/control/scale/scaleloop"
 	"orch/engine/dispatch"
 	"orch/engine/image"
+	"orch/engine/membership"
 	"orch/engine/membership/datadir"
 	"orch/engine/membership/enroll"
 	"orch/engine/membership/fitness"
@@ -30,7 +32,6 @@ import (
 	"orch/engine/security/seal"
 	"orch/engine/state"
 	"orch/engine/store"
-	"orch/internal/wake"
 )
 
 // Config of an engine.
@@ -54,36 +55,30 @@ type Config struct {
 
 // Engine is a raft voter, or becoming one.
 type Engine struct {
-	cfg           Config
-	id            string
-	key           seal.Key
-	listener      net.Listener
-	address       string
-	layer         *store.Layer
-	store         *store.Store
-	server        *http.Server
-	services      http.Handler // all services, behind access control
-	peers         *http.Transport
-	bulk          *http.Transport // to other engines, for layers
-	images        *image.Service
-	enroll        *enroll.Server
-	dispatcher    *dispatch.Dispatcher
-	scaling       *scaleloop.Loop
-	history       *event.Ring
-	timings       metrics.Timings
-	serving       atomic.Bool // it leads and is ready to serve
-	ready         chan struct{}
-	readyOnce     sync.Once
-	announcements announcements
-	damages       damages
-	changing      sync.Mutex // held while the leader decides on a change of raft's servers and makes it
-	opened        time.Time
-	clock         clock
-	fitness       fitness.Record
-	failed        wake.Signal // wakes watchFitness
+	Member *membership.Member
+
+	cfg        Config
+	id         string
+	key        seal.Key
+	listener   net.Listener
+	address    string
+	layer      *store.Layer
+	store      *store.Store
+	server     *http.Server
+	services   http.Handler // all services, behind access control
+	peers      *http.Transport
+	bulk       *http.Transport // to other engines, for layers
+	images     *image.Service
+	dispatcher *dispatch.Dispatcher
+	scaling    *scaleloop.Loop
+	history    *event.Ring
+	timings    metrics.Timings
+	serving    atomic.Bool // it leads and is ready to serve
+	ready      chan struct{}
+	readyOnce  sync.Once
 }
 
-// Open opens an engine in the data directory of a host that Create, or a cluster, has made an engine. If
+// Open opens an engine in the data directory of a host that membership.Create, or a cluster, has made an engine. If
 // the host has just joined, it gets the cluster's data key from the other engines and waits for that
 // until ctx ends. The engine works while Run runs. The caller must call Close.
 func Open(ctx context.Context, cfg Config) (e *Engine, err error) {
@@ -119,7 +114,7 @@ func Open(ctx context.Context, cfg Config) (e *Engine, err error) {
 		HTTP2: &http.HTTP2Config{SendPingTimeout: peerWithin, PingTimeout: peerWithin},
 	}
 	if keys.Data == nil {
-		if err := e.fetchKeys(ctx); err != nil {
+		if err := membership.FetchKeys(ctx, cfg.Folder, cfg.Wallet, cfg.Logger); err != nil {
 			return nil, err
 		}
 		if keys, err = cfg.Folder.Keys(); err != nil {
@@ -149,7 +144,7 @@ func (e *Engine) open(keys datadir.Keys) (err error) {
 	e.layer = store.NewLayer(advertised(e.address), e.cfg.Wallet.Client(ca.ProtoRaft))
 	e.store, err = store.Open(store.Config{
 		Dir: e.cfg.Folder.Dir, NodeID: e.id, Address: e.address, Layer: e.layer, Key: keys.Disk, Logger: e.cfg.Logger,
-		Proposed: e.timings.Proposed, Replicated: len(otherEngines(e.cfg.Folder)) > 0, Joins: keys.Authority == nil,
+		Proposed: e.timings.Proposed, Replicated: len(e.cfg.Folder.OtherEngines()) > 0, Joins: keys.Authority == nil,
 	})
 	if err != nil {
 		return err
@@ -164,7 +159,6 @@ func (e *Engine) open(keys datadir.Keys) (err error) {
 			return fmt.Errorf("cannot create the cluster: %w", err)
 		}
 	}
-	e.enroll = e.enrollThrough(e.store)
 	e.dispatcher = &dispatch.Dispatcher{
 		Store: e.store, Open: e.key.Open, Membership: enroll.Membership, Serves: e.serving.Load,
 		Predecessor: e.store.Predecessor, Logger: e.cfg.Logger,
@@ -174,9 +168,14 @@ func (e *Engine) open(keys datadir.Keys) (err error) {
 	}
 	e.scaling = e.autoscaler()
 	e.openImages()
+	e.Member = &membership.Member{
+		ID: e.id, Address: e.address, Version: e.cfg.Version, Opened: time.Now(), Folder: e.cfg.Folder,
+		Wallet: e.cfg.Wallet, Store: e.store, Logger: e.cfg.Logger, Serving: e.serving.Load,
+		LacksImages: e.images.IsBehind, Note: e.history.Note, Ready: e.isReady, Changed: e.cfg.Membership,
+		Clock: fitness.OpenClock(filepath.Join(e.cfg.Folder.Dir, datadir.Clock), e.cfg.Wallet.Leaf(), e.cfg.Logger),
+	}
+	e.Member.Enroll = e.enrollThrough(e.store)
 	e.handlers()
-	e.openClock()
-	e.opened = time.Now()
 	return nil
 }
 
@@ -206,13 +205,11 @@ func (e *Engine) Run(ctx context.Context) error {
 	})
 	work.Go(func() { e.remember(ctx) })
 	work.Go(func() { e.lead(ctx) })
-	work.Go(func() { e.announce(ctx) })
-	work.Go(func() { e.watchFitness(ctx) })
-	work.Go(func() { e.watchClock(ctx) })
+	work.Go(func() { e.Member.Run(ctx) })
 	work.Go(func() { e.images.Run(ctx) })
 	select {
 	case <-ctx.Done():
-		e.HandOver()
+		e.Member.HandOver()
 	case <-e.store.Damage().Done():
 		cancel(context.Cause(e.store.Damage()))
 	}
@@ -220,28 +217,12 @@ func (e *Engine) Run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// HandOver transfers leadership to another engine, if this one leads and there is another.
-func (e *Engine) HandOver() {
-	if !e.store.Leads() || len(e.store.Members()) < 2 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-	defer cancel()
-	hand := e.store.Transfer
-	if fit := e.otherFitEngines(); len(fit) > 0 {
-		hand = func(ctx context.Context) error { return e.store.TransferTo(ctx, fit...) }
-	}
-	if err := hand(ctx); err != nil {
-		e.cfg.Logger.Warn("cannot hand leadership over", "error", err)
-	}
-}
-
 // remember records events, wakes the image store, and locks or unlocks this host's keys as the cluster requires.
 // It doesn't change the keys while the log is being replayed, as the state is outdated until then.
 func (e *Engine) remember(ctx context.Context) {
 	w := e.store.Watch()
 	defer w.Stop()
-	e.recordFormat()
+	e.Member.RecordFormat()
 	stale := false
 	for {
 		select {
@@ -255,8 +236,8 @@ func (e *Engine) remember(ctx context.Context) {
 			}
 			stale = stale || all || hasChanged[*api.Cluster](changes)
 			if stale && e.store.Replayed() {
-				e.relock()
-				e.recordFormat()
+				e.Member.Relock()
+				e.Member.RecordFormat()
 				stale = false
 			}
 		}

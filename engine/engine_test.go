@@ -24,6 +24,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/control/rollout"
+	"orch/engine/membership"
 	"orch/engine/membership/datadir"
 	"orch/engine/security/ca"
 )
@@ -81,7 +82,7 @@ func found(t *testing.T, dir string) *host {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := engine.Create(f, "test", "n1", ""); err != nil {
+	if err := membership.Create(f, "test", "n1", ""); err != nil {
 		t.Fatal(err)
 	}
 	return run(t, f)

@@ -16,7 +16,6 @@ import (
 	"orch/engine/image/keep"
 	"orch/engine/image/layerfile"
 	"orch/engine/membership/datadir"
-	"orch/engine/membership/quorum"
 	"orch/engine/security/ca"
 )
 
@@ -56,10 +55,7 @@ func (e *Engine) openImages() {
 			leader, _ := e.store.Leader()
 			return leader != "" && e.store.Replayed() && e.store.View().Node(e.id) != nil
 		},
-		Ask: func(ctx context.Context, node string, query *api.Ask) (*api.Answer, error) {
-			e.dispatcher.Connected(ctx, node) // if not, Ask returns the error
-			return e.dispatcher.Ask(ctx, node, query)
-		},
+		Ask: e.dispatcher.AskWhenConnected,
 	}
 }
 
@@ -79,24 +75,10 @@ func (e *Engine) keptImages(
 	return connect.NewResponse(keep.OnNodes(e.store.View())), nil
 }
 
-// announcedWithImages returns the engines' announcements, and marks those that must copy layers before they may vote.
-func (e *Engine) announcedWithImages(ctx context.Context) map[string]quorum.Announcement {
-	behind := map[string]bool{}
-	for _, s := range e.servers() {
-		behind[s.ID] = !s.Voter && (!e.announcements.fresh(s.ID) || e.images.IsBehind(ctx, s.ID))
-	}
-	announced := e.announcements.forQuorum()
-	for id, a := range announced {
-		a.LacksImages = behind[id]
-		announced[id] = a
-	}
-	return announced
-}
-
 // mayLeaveWithImages is MayLeave for an engine that leaves of its own accord, and so can wait for its layers to be
 // copied.
 func (e *Engine) mayLeaveWithImages(node string) error {
-	if err := e.MayLeave(node); err != nil {
+	if err := e.Member.MayLeave(node); err != nil {
 		return err
 	}
 	return e.images.MayLeave(context.Background(), node)

@@ -135,12 +135,18 @@ var may = map[string][]string{
 	"engine/security/seal": {},
 	"engine/security/sops": {"engine/security/seal"},
 
+	"engine/membership": {
+		"engine/api", "engine/api/apiconnect", "engine/control/loop", "engine/membership/datadir",
+		"engine/membership/enginepool", "engine/membership/enroll", "engine/membership/fitness",
+		"engine/membership/quorum", "engine/security/access", "engine/security/ca", "engine/security/seal",
+		"engine/state", "engine/store",
+	},
 	"engine/membership/datadir":    {"engine/api", "engine/security/ca", "engine/state"},
 	"engine/membership/enginepool": {"engine/security/ca"},
 	"engine/membership/enroll": {
 		"engine/api", "engine/state", "engine/security/ca", "engine/security/seal", "engine/security/audit",
 	},
-	"engine/membership/fitness": {},
+	"engine/membership/fitness": {"engine/api", "engine/control/loop", "engine/state"},
 	"engine/membership/quorum":  {"engine/api"},
 
 	"engine/dispatch": {
@@ -160,6 +166,12 @@ var may = map[string][]string{
 	"engine/backup/cluster": {
 		"engine/api", "engine/api/repository", "engine/backup/target", "engine/control/loop", "engine/image/layerfile",
 		"engine/membership/datadir", "engine/security/seal", "engine/state", "engine/store/backup", "internal/restic",
+	},
+	"engine/backup/cluster/restore": {
+		"engine/api", "engine/api/repository", "engine/backup", "engine/backup/cluster", "engine/backup/target",
+		"engine/image/layerfile", "engine/membership/datadir", "engine/membership/enroll", "engine/security/ca",
+		"engine/security/seal", "engine/state", "engine/store", "engine/store/backup", "engine/volume",
+		"internal/restic",
 	},
 
 	"engine/certs":             {"engine/api", "engine/spec", "engine/state"},
@@ -589,7 +601,7 @@ func whyNot(from, to string) string {
 	case floor(from) == "builtins" || floor(from) == "playbooks":
 		return "playbooks make specs; clusters are somebody else's matter"
 	case to == "engine/store":
-		return "only the composition root knows where the log is"
+		return "only the composition root, and what changes raft's servers or files, knows where the log is"
 	}
 	return "DESIGN.md has no such arrow; packages stay testable by themselves"
 }

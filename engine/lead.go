@@ -3,12 +3,13 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"sync"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
+	"time"
 
 	"orch/engine/api"
+	"orch/engine/backup"
 	"orch/engine/certs/acme"
 	"orch/engine/certs/dns01"
 	"orch/engine/certs/issuer"
@@ -16,16 +17,14 @@ import (
 	"orch/engine/control/loop"
 	"orch/engine/control/probe"
 	"orch/engine/control/release"
+	"orch/engine/control/rollout"
 	"orch/engine/control/rotate"
 	"orch/engine/control/scale"
 	"orch/engine/control/scale/scaleloop"
 	"orch/engine/image/keep"
 	"orch/engine/image/prefetch"
-	"orch/engine/membership/datadir"
-	"orch/engine/membership/enroll"
 	"orch/engine/monitor/alert"
 	"orch/engine/monitor/webhook"
-	"orch/engine/security/ca"
 	"orch/engine/security/cilogin"
 	"orch/engine/security/grants"
 	"orch/engine/security/outbound"
@@ -44,7 +43,7 @@ func (e *Engine) lead(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case leading = <-e.store.Leading():
-		case <-e.clock.corrected.C():
+		case <-e.Member.Clock.Corrected.C():
 		}
 		e.serving.Store(false)
 		stop()
@@ -58,7 +57,7 @@ func (e *Engine) lead(ctx context.Context) {
 // leader starts the leader's loops and returns a function that stops them.
 func (e *Engine) leader(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	e.announcements.reset()
+	e.Member.Elected()
 	driver := loop.Driver{
 		Store: e.store, Barrier: e.store.Barrier, Watch: func() loop.Watcher { return e.store.Watch() },
 		Logger: e.cfg.Logger,
@@ -80,12 +79,13 @@ func (e *Engine) loops() []loop.Loop {
 	}
 	alerts := &alert.Loop{Store: e.store, Ask: e.asker().Ask, Strategy: e.cfg.Strategy, Logger: e.cfg.Logger}
 	prefetches := &prefetch.Loop{View: e.store.View, Ask: e.dispatcher.Ask, Logger: e.cfg.Logger}
+	ifBelieved := e.Member.Clock.IfBelieved
 	return []loop.Loop{
 		{Name: "the control loop", Run: e.control},
 		// It has to accept sessions by the time that the control loop is ready.
 		{Name: "the sessions' dispatcher", Run: e.dispatcher.Run, Early: true},
 		// It changes nothing until the control loop is ready.
-		{Name: "the engines' membership", Run: e.members, Early: true},
+		{Name: "the engines' membership", Run: e.Member.Lead, Early: true},
 		{Name: "the certificates' loop", Run: certificates.Run},
 		{Name: "the webhooks' loop", Run: e.notifier().Run},
 		{Name: "the warnings' loop", Run: e.warn},
@@ -98,12 +98,12 @@ func (e *Engine) loops() []loop.Loop {
 		loop.Steps("the secrets' loop", rotate.Planner{Key: e.key}.Next, &api.SecretRotation{}, &api.Release{}),
 		loop.Steps("the CI logins' loop", cilogin.Next, &api.Operator{}, &api.CiToken{}),
 		loop.Steps("the upgrade to grants", grants.Upgrade{Key: e.key}.Next, &api.Cluster{}),
-		loop.Steps("the expiry of stacks", e.clock.ifBelieved(release.Expire, nil), &api.Stack{}),
+		loop.Steps("the expiry of stacks", ifBelieved(release.Expire, nil), &api.Stack{}),
 		loop.Steps("the snapshots' loop", volumesnapshot.Next, &api.Rollout{}, &api.Release{}, &api.Volume{},
 			&api.BackupRun{}, &api.Task{}, &api.Service{}, &api.Node{}, &api.Stack{}),
-		loop.Steps("the images' loop", e.clock.ifBelieved(keep.Next, nil),
+		loop.Steps("the images' loop", ifBelieved(keep.Next, nil),
 			&api.Image{}, &api.Release{}, &api.Version{}, &api.Stack{}),
-		loop.Steps("the volumes' loop", e.clock.ifBelieved(volume.Next, volume.NextWithoutExpiry),
+		loop.Steps("the volumes' loop", ifBelieved(volume.Next, volume.NextWithoutExpiry),
 			&api.Cluster{}, &api.Volume{}, &api.Node{}, &api.Stack{}),
 		loop.Steps("the moves' loop", operation.Next, &api.Volume{}, &api.Task{}, &api.Node{}, &api.Stack{},
 			&api.BackupRun{}),
@@ -112,15 +112,15 @@ func (e *Engine) loops() []loop.Loop {
 
 // control runs the control loop. The engine serves requests once that is ready.
 func (e *Engine) control(ctx context.Context, r *loop.Run) error {
-	if err := e.createCluster(ctx); err != nil {
+	if err := e.Member.CreateCluster(ctx); err != nil {
 		return err
 	}
-	if err := e.enroll.Move(ctx, e.id, e.address); err != nil { // other engines announce theirs
+	if err := e.Member.Enroll.Move(ctx, e.id, e.address); err != nil { // other engines announce theirs
 		return err
 	}
 	l := control.Loop{
-		Store: e.store, Logger: e.cfg.Logger, Strategy: strategist{e.cfg.Strategy, e.Failed}, Follower: e.dispatcher,
-		Asker: e.asker(), Planned: e.timings.Planned,
+		Store: e.store, Logger: e.cfg.Logger, Strategy: strategist{e.cfg.Strategy, e.Member.Failed},
+		Follower: e.dispatcher, Asker: e.asker(), Planned: e.timings.Planned,
 		Ready: func() {
 			e.serving.Store(ctx.Err() == nil)
 			e.isReady()
@@ -131,7 +131,10 @@ func (e *Engine) control(ctx context.Context, r *loop.Run) error {
 
 func (e *Engine) asker() *probe.Asker {
 	return &probe.Asker{
-		Exec: e.execute, Traffic: e.traffic, Address: e.addressOf,
+		Exec: e.dispatcher.ExecInTask, Traffic: e.dispatcher.Traffic,
+		Address: func(ctx context.Context, service string, port uint32) (string, error) {
+			return e.dispatcher.Address(ctx, e.id, service, port)
+		},
 		Allow: func(service, url string) error { return outbound.Probe(e.store.View(), service, url) },
 	}
 }
@@ -153,64 +156,34 @@ func (e *Engine) notifier() *webhook.Loop {
 
 func (e *Engine) isReady() { e.readyOnce.Do(func() { close(e.ready) }) }
 
-// createCluster creates the rows of a new cluster and of this engine, if they are missing. On a
-// recovered engine, it removes the lost ones.
-func (e *Engine) createCluster(ctx context.Context) error {
-	if err := e.removeLostEngines(ctx); err != nil {
-		return err
+// scheduleBackups runs the loop that starts and ends the runs of backups.
+func (e *Engine) scheduleBackups(ctx context.Context, r *loop.Run) error {
+	r.Watch()
+	var p backup.Planner
+	next := func(v state.View, now time.Time) ([]*api.Command, time.Time) {
+		p.Leap = e.Member.Clock.Advance(now).Leap
+		return p.Next(v, now)
 	}
-	keys, err := e.cfg.Folder.Keys()
-	if err != nil || keys.Authority == nil {
-		return err
-	}
-	now := timestamppb.Now()
-	m := e.cfg.Folder.Membership()
-	if e.store.View().Cluster() == nil {
-		trust, err := enroll.NewTrust(keys.Certificate, keys.Authority, e.key)
-		if err != nil {
-			return err
+	return r.Steps(ctx, next, func(news loop.News) {
+		if news.Missed {
+			p = backup.Planner{}
 		}
-		_, err = e.store.Propose(ctx, &api.Command{Time: now, Kind: &api.Command_PutCluster{PutCluster: &api.Cluster{
-			Id: m.ClusterId, Name: m.ClusterName, Version: state.CommandSet, CreatedAt: now, Trust: trust,
-			VolumesRecorded: true, GrantsRecorded: true,
-		}}})
-		if err != nil {
-			return err
+		for _, c := range news.Changes {
+			p.Note(c)
 		}
-	}
-	if e.store.View().Node(e.id) == nil {
-		n, err := enroll.FirstEngine(e.id, m.Name, e.address, keys.Node.Public())
-		if err != nil {
-			return err
-		}
-		_, err = e.store.Propose(ctx, &api.Command{Time: now, Kind: &api.Command_PutNode{PutNode: n}})
-		if err != nil {
-			return err
-		}
-	}
-	return e.cfg.Folder.UpdateKeys(func(k *datadir.Keys) { k.Authority, k.Certificate = nil, nil })
+	})
 }
 
-// removeLostEngines removes the other engines of a cluster that was recovered from this one.
-func (e *Engine) removeLostEngines(ctx context.Context) error {
-	settings, err := e.cfg.Folder.Settings()
-	if err != nil || !settings.Alone {
-		return err
+// strategist reports failures to run a strategy to the engine.
+type strategist struct {
+	rollout.Strategy
+	failed func(error) bool
+}
+
+func (s strategist) Next(q rollout.Question) (*api.Op, error) {
+	op, err := s.Strategy.Next(q)
+	if errors.Is(err, rollout.ErrUnasked) {
+		s.failed(err)
 	}
-	for _, n := range e.store.View().Nodes() {
-		if n.Role != string(ca.Engine) || n.Id == e.id {
-			continue
-		}
-		_, err := e.store.Propose(ctx, &api.Command{
-			Time: timestamppb.Now(), Kind: &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: n.Id}},
-		})
-		if err != nil {
-			return err
-		}
-	}
-	// They may come back with a quorum among them, and find this engine before it has loaded more than a snapshot.
-	if err := e.store.Snapshot(); err != nil {
-		return err
-	}
-	return e.cfg.Folder.UpdateSettings(func(s *datadir.Settings) { s.Alone = false })
+	return op, err
 }

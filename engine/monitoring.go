@@ -17,7 +17,7 @@ import (
 func (e *Engine) exporter() *metrics.Exporter {
 	own := func() metrics.Engine {
 		return metrics.Engine{
-			Version: e.cfg.Version, Leads: e.store.Leads(), Unfit: e.fitness.Why(time.Now()),
+			Version: e.cfg.Version, Leads: e.store.Leads(), Unfit: e.Member.Fitness.Why(time.Now()),
 			Contact: e.store.LeaderContact(), Term: e.store.Term(), Applied: e.store.Applied(),
 			Committed: e.store.Committed(), Stall: e.store.Stalled(), Timings: &e.timings,
 		}
@@ -36,7 +36,7 @@ func (e *Engine) exporter() *metrics.Exporter {
 // else with 503 and the reason. As anyone may ask, that names no hosts.
 func (e *Engine) serveReadiness(w http.ResponseWriter, _ *http.Request) {
 	switch {
-	case !e.serving.Load() && e.otherLeader() == "":
+	case !e.serving.Load() && e.Member.OtherLeader() == "":
 		http.Error(w, "this engine neither leads nor knows the leader", http.StatusServiceUnavailable)
 	case e.cfg.Connected != nil && !e.cfg.Connected():
 		http.Error(w, "this host's agent is not connected to the leader", http.StatusServiceUnavailable)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -21,6 +20,9 @@ import (
 	"orch/engine/clusterapi/leaderproxy"
 	"orch/engine/dispatch"
 	"orch/engine/dispatch/tunnel"
+	"orch/engine/membership"
+	"orch/engine/membership/enginepool"
+	"orch/engine/membership/enroll"
 	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
@@ -46,7 +48,8 @@ func (e *Engine) handlers() {
 		}
 		return notifier.Send(ctx, hook, event)
 	}
-	mux.Handle(apiconnect.NewNodeServiceHandler(nodeService{enroll, e}, apiconnect.Uncompressed(), audited, limited))
+	nodes := membership.NodeService{Server: enroll, Member: e.Member}
+	mux.Handle(apiconnect.NewNodeServiceHandler(nodes, apiconnect.Uncompressed(), audited, limited))
 	// Compressing what operators upload would cost an engine 20 s of CPU time for each GB.
 	mux.Handle(apiconnect.NewTunnelServiceHandler(nodeEnds{tunnels}, apiconnect.Uncompressed()))
 	e.images.RegistryCredential = registry.Server{View: e.store.View, Key: e.key}.GetRegistryCredential
@@ -62,14 +65,14 @@ func (e *Engine) handlers() {
 		Store: gate, Watch: func() clusterapi.Watcher { return e.store.Watch() },
 		Evaluator: e.cfg.Evaluator, Strategy: e.cfg.Strategy,
 		LogSource: e.dispatcher, Nodes: gate, Key: e.key, History: e.history, Version: e.cfg.Version,
-		Enroll: enroll, Engines: e, NodeID: e.id, Tunnels: tunnels, Metrics: exporter.Text,
-		Notify: notify, Condition: e.condition, Images: e.images, Logger: e.cfg.Logger,
+		Enroll: enroll, Engines: e.Member, NodeID: e.id, Tunnels: tunnels, Metrics: exporter.Text,
+		Notify: notify, Condition: e.Member.Condition, Images: e.images, Logger: e.cfg.Logger,
 		Followed: e.dispatcher.Followed, Scaling: e.scaling.Describe,
 	}, compression, onlyLarge, audited, limited,
 		connect.WithInterceptors(clusterapi.Worded{}, clusterapi.NameEngines(e.store.View))))
 	anywhere := &leaderproxy.Forwarder{
-		Local: e.checked(mux), Leads: e.serving.Load, Leader: e.otherLeader, Why: e.whyNoLeader,
-		Stalled: e.isStalled, Transport: e.peers, Logger: e.cfg.Logger,
+		Local: e.checked(mux), Leads: e.serving.Load, Leader: e.Member.OtherLeader, Why: e.Member.WhyNoLeader,
+		Stalled: e.Member.IsStalled, Transport: e.peers, Logger: e.cfg.Logger,
 	}
 	path, agents := apiconnect.NewAgentServiceHandler(e.dispatcher, onlyLarge) // for agents that can't unpack
 	all := http.NewServeMux()
@@ -77,7 +80,7 @@ func (e *Engine) handlers() {
 	for procedure := range api.Methods() {
 		switch p := api.PolicyOf(procedure); {
 		case p.GetEveryEngine() && p.GetRevocable():
-			all.Handle(procedure, e.checked(e.whileAllowed(mux)))
+			all.Handle(procedure, e.checked(e.Member.WhileAllowed(mux)))
 		case p.GetEveryEngine():
 			all.Handle(procedure, e.checked(mux))
 		}
@@ -110,7 +113,7 @@ func (e *Engine) handlers() {
 		ca.ProtoRaft: func(_ *http.Server, c *tls.Conn, _ http.Handler) {
 			state := c.ConnectionState()
 			id := e.cfg.Wallet.Identify(&state)
-			if err := e.authorizeRaft(id); err != nil {
+			if err := e.Member.AuthorizeRaft(id); err != nil {
 				e.cfg.Logger.Warn("refused a raft connection",
 					"node", id.ID, "address", c.RemoteAddr(), "reason", err)
 				return
@@ -134,7 +137,7 @@ var errorWriter = connect.NewErrorWriter()
 // checked wraps next with access control.
 func (e *Engine) checked(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := e.authorize(r); err != nil {
+		if err := e.Member.Authorize(r); err != nil {
 			_ = errorWriter.Write(w, r, err)
 			return
 		}
@@ -147,24 +150,42 @@ func (e *Engine) checked(next http.Handler) http.Handler {
 func (e *Engine) onlyLeader(next http.Handler) http.Handler {
 	checked := e.checked(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		e.dispatcher.AwaitLeader(r.Context(), func() bool { return e.serving.Load() || e.otherLeader() != "" })
+		e.dispatcher.AwaitLeader(r.Context(), func() bool { return e.serving.Load() || e.Member.OtherLeader() != "" })
 		if e.serving.Load() {
 			checked.ServeHTTP(w, r)
 			return
 		}
 		err := connect.NewError(connect.CodeUnavailable, errors.New("this engine does not lead"))
-		if leader := e.otherLeader(); leader != "" {
+		if leader := e.Member.OtherLeader(); leader != "" {
 			err.Meta().Set(api.LeaderHeader, leader)
 		}
 		_ = errorWriter.Write(w, r, err)
 	})
 }
 
-// otherLeader returns the address of the leader if that is another engine, or "".
-func (e *Engine) otherLeader() string {
-	id, address := e.store.Leader()
-	if id == e.id || strings.TrimSpace(id) == "" {
-		return ""
+// nodeEnds implements api.TunnelService, which nodes call.
+type nodeEnds struct{ tunnels *tunnel.Exchange }
+
+func (n nodeEnds) JoinTunnel(ctx context.Context, stream *connect.BidiStream[api.TunnelFrame, api.TunnelFrame]) error {
+	return n.tunnels.Node(ctx, stream)
+}
+
+// openTunnel sends a request to the leader in the name of the caller in ctx, whom the leader authorizes. This engine
+// may be the leader.
+func (e *Engine) openTunnel(ctx context.Context, r *api.OpenTunnelRequest) (*api.TunnelTask, error) {
+	local := leaderproxy.AsCaller{Handler: e.services, Caller: ca.From(ctx)}
+	client := apiconnect.NewClusterServiceClient(&http.Client{Transport: local}, enginepool.URL)
+	out, err := client.OpenTunnel(ctx, connect.NewRequest(r))
+	if err != nil {
+		return nil, err
 	}
-	return address
+	return out.Msg.Task, nil
+}
+
+// enrollThrough returns a server for nodes that makes its changes in a store.
+func (e *Engine) enrollThrough(store enroll.Store) *enroll.Server {
+	return &enroll.Server{
+		Store: store, Key: e.key, Announced: e.Member.NoteAnnouncement, MayLeave: e.mayLeaveWithImages,
+		Gone: e.Member.Gone,
+	}
 }

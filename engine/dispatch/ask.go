@@ -51,6 +51,12 @@ func (d *Dispatcher) Ask(ctx context.Context, node string, ask *api.Ask) (*api.A
 	}
 }
 
+// AskWhenConnected is like Ask, but first waits for the node to connect.
+func (d *Dispatcher) AskWhenConnected(ctx context.Context, node string, ask *api.Ask) (*api.Answer, error) {
+	d.Connected(ctx, node) // if not, Ask returns the error
+	return d.Ask(ctx, node, ask)
+}
+
 // agentError is an error that an agent has answered with.
 type agentError struct{ node, text string }
 

@@ -17,6 +17,7 @@ import (
 	"orch/engine/api/apiconnect"
 	"orch/engine/clusterapi"
 	"orch/engine/control/rollout"
+	"orch/engine/membership"
 	"orch/engine/membership/datadir"
 	"orch/engine/security/ca"
 )
@@ -42,7 +43,7 @@ func NewEngine(
 			f.Close()
 		}
 	}()
-	if err := engine.Create(f, "bench", "bench", ""); err != nil {
+	if err := membership.Create(f, "bench", "bench", ""); err != nil {
 		return nil, err
 	}
 	w, err := ca.NewWallet(f.Credentials())

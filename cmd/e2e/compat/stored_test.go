@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/testing/protocmp"
 
-	"orch/engine"
 	"orch/engine/api"
+	"orch/engine/backup/cluster/restore"
 	"orch/engine/membership/datadir"
 	"orch/engine/monitor/webhook"
 	"orch/engine/security/ca"
@@ -143,7 +143,7 @@ func TestBackupIsRestored(t *testing.T) {
 			require.NoError(t, err)
 			defer folder.Close()
 			file := bytes.NewReader(f.read(t, latest+".backup"))
-			require.NoError(t, engine.Restore(folder, file, engine.Restoration{Node: "n1", Address: "127.0.0.1:1"}))
+			require.NoError(t, restore.FromFile(folder, file, restore.Host{Node: "n1", Address: "127.0.0.1:1"}))
 			root := f.View().Cluster().Trust.Current.Certificate
 			require.NotEmpty(t, ca.Issuer(folder.Credentials().Certificate, [][]byte{root}))
 		})

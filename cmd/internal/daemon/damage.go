@@ -8,6 +8,8 @@ import (
 
 	"orch/engine"
 	"orch/engine/api"
+	"orch/engine/membership"
+	"orch/engine/store"
 	"orch/internal/wake"
 )
 
@@ -26,7 +28,7 @@ func (d *Daemon) rejoin(ctx context.Context, cfg engine.Config, damage error) er
 	d.noEngine.Set()
 	logged := ""
 	for attempt := 1; ; attempt++ {
-		err := engine.Rejoin(ctx, cfg, damage)
+		err := membership.Rejoin(ctx, cfg.Folder, cfg.Wallet, cfg.Logger, damage)
 		if err == nil {
 			d.setState(api.HostStarting, "its engine is copying the log from the leader")
 			wake.Sleep(ctx, rejoinRetry)
@@ -47,7 +49,7 @@ func (d *Daemon) rejoin(ctx context.Context, cfg engine.Config, damage error) er
 		}
 	}
 	if cause := context.Cause(ctx); errors.Is(cause, errLeft) || errors.Is(cause, errDemoted) {
-		if _, err := engine.SetLogAside(d.folder); err != nil { // or it would be deleted
+		if _, err := store.SetAside(d.folder.Dir); err != nil { // or it would be deleted
 			d.log.Error("cannot keep the damaged log", "error", err)
 		}
 	}

@@ -41,7 +41,7 @@ func (h host) Status(
 	}
 	if d.engine != nil {
 		s.Address = d.engine.Address()
-		if why := d.engine.NoQuorum(); why != "" && s.State == api.HostStarting {
+		if why := d.engine.Member.NoQuorum(); why != "" && s.State == api.HostStarting {
 			s.NoQuorum, s.Reason = true, cmp.Or(s.Reason, why)
 		}
 	}
@@ -109,7 +109,7 @@ func (d *Daemon) requestLeave(ctx context.Context, abandonVolumes bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if e != nil {
-		e.HandOver() // another engine has to remove this one from the voters
+		e.Member.HandOver() // another engine has to remove this one from the voters
 	}
 	client, done := d.nodeService()
 	defer done()

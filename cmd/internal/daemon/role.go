@@ -9,6 +9,7 @@ import (
 	"orch/engine"
 	"orch/engine/api"
 	"orch/engine/security/ca"
+	"orch/engine/store"
 )
 
 // hasRole reports whether this host has a role, by the cluster's record and by
@@ -109,7 +110,7 @@ func (d *Daemon) runEngine(ctx context.Context) error {
 		Evaluator: d.cfg.Evaluator, Strategy: d.cfg.Strategy, Connected: d.connected, Membership: d.setMembership,
 		Policies: d.cfg.Policies, SuspectPolicies: d.cfg.SuspectPolicies, Version: d.cfg.Version, Logger: d.log,
 	}
-	if err = d.serveEngine(within, cfg); engine.IsDamage(err) {
+	if err = d.serveEngine(within, cfg); store.IsDamage(err) {
 		err = d.rejoin(within, cfg, err)
 	}
 	if ctx.Err() == nil && within.Err() != nil {
@@ -160,7 +161,7 @@ func (d *Daemon) retire(ctx context.Context) {
 	e := d.engine
 	d.mu.Unlock()
 	if e != nil {
-		e.Retire(ctx)
+		e.Member.Retire(ctx)
 	}
 }
 

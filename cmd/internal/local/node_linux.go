@@ -11,8 +11,10 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/daemon"
-	"orch/engine"
+	"orch/engine/backup/cluster/restore"
+	"orch/engine/membership"
 	"orch/engine/membership/datadir"
+	"orch/engine/store"
 	"orch/playbooks/eval"
 )
 
@@ -44,7 +46,7 @@ func setHome() {
 
 // Create makes the host of a data folder the first engine of a new cluster.
 func Create(f *datadir.Folder, cluster, name, address string) error {
-	return engine.Create(f, cluster, name, address)
+	return membership.Create(f, cluster, name, address)
 }
 
 // Restore makes the host of a data folder the only engine of the cluster in a backup.
@@ -54,15 +56,15 @@ func Restore(ctx context.Context, f *datadir.Folder, r Restoration) error {
 			return datadir.RehearsedError("this host", dir)
 		}
 	}
-	host := engine.Restoration{
+	host := restore.Host{
 		Node: r.Node, Address: r.Address, Source: r.Source, Hosts: r.Hosts, Rehearsal: r.Rehearsal,
 	}
 	if r.File != nil {
-		return engine.Restore(f, r.File, host)
+		return restore.FromFile(f, r.File, host)
 	}
 	for {
-		err := engine.RestoreFromTarget(ctx, f, r.Target, r.At, r.Backup, host)
-		if !engine.IsChoice(err) {
+		err := restore.FromTarget(ctx, f, r.Target, r.At, r.Backup, host)
+		if !restore.IsChoice(err) {
 			return err
 		}
 		if r.Backup, err = r.Choose(err.Error()); err != nil {
@@ -73,8 +75,8 @@ func Restore(ctx context.Context, f *datadir.Folder, r Restoration) error {
 
 // Recover makes the stopped engine of a data folder the only one of its cluster.
 func Recover(f *datadir.Folder, log *slog.Logger) error {
-	err := engine.Recover(f, log)
-	if engine.IsDamage(err) {
+	err := restore.Recover(f, log)
+	if store.IsDamage(err) {
 		return fmt.Errorf("%w: nothing was changed; recover on an engine whose log is intact, or restore a backup", err)
 	}
 	return err

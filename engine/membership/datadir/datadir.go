@@ -324,3 +324,14 @@ func NewID() string {
 	}
 	return strings.ToLower(base32.StdEncoding.EncodeToString(b))
 }
+
+// OtherEngines returns the cluster's other engines, as far as a host knows them.
+func (f *Folder) OtherEngines() []*api.Peer {
+	var all []*api.Peer
+	for _, p := range f.Membership().GetEngines() {
+		if p.NodeId != f.ID {
+			all = append(all, p)
+		}
+	}
+	return all
+}

@@ -1,4 +1,6 @@
-package engine
+// Package restore makes a host the only engine of a cluster that has lost its engines, either from a backup or from the
+// host's own log. No engine may be running in the data folder.
+package restore
 
 import (
 	"context"
@@ -6,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
@@ -30,17 +31,17 @@ import (
 	"orch/internal/restic"
 )
 
-// Restoration describes the host that a cluster is restored on.
-type Restoration struct {
+// Host describes the host that a cluster is restored on.
+type Host struct {
 	Node, Address string
 	Source        string   // as in datadir.Restored
 	Hosts         []string // likewise
 	Rehearsal     bool     // as in api.Lineage
 }
 
-// Restore turns a data directory into that of the only engine of a backup's cluster. The cluster's other engines are
+// FromFile turns a data directory into that of the only engine of a backup's cluster. The cluster's other engines are
 // removed. Its workers stay, unless r names the hosts that replace them. After an error, it may be called again.
-func Restore(f *datadir.Folder, from io.Reader, r Restoration) error {
+func FromFile(f *datadir.Folder, from io.Reader, r Host) error {
 	h, s, err := backup.Read(from)
 	if err != nil {
 		return err
@@ -54,10 +55,10 @@ func Restore(f *datadir.Folder, from io.Reader, r Restoration) error {
 	return restore(f, h, s.View(), r, nil)
 }
 
-// RestoreFromTarget is like Restore for a backup of the key file's cluster on a target; at and id are as in
+// FromTarget is like FromFile for a backup of the key file's cluster on a target; at and id are as in
 // cluster.Wanted. The images come back, too. From then on, the cluster reaches the target as the key file does.
-func RestoreFromTarget(
-	ctx context.Context, f *datadir.Folder, from restic.KeyFile, at time.Time, id string, r Restoration,
+func FromTarget(
+	ctx context.Context, f *datadir.Folder, from restic.KeyFile, at time.Time, id string, r Host,
 ) error {
 	location, err := restic.ParseURL(from.URL)
 	if err == nil {
@@ -95,7 +96,7 @@ func RestoreFromTarget(
 	return restore(f, h, s.View(), r, &api.Command{Kind: &api.Command_PutBackupTarget{PutBackupTarget: t}})
 }
 
-// IsChoice reports whether an error of RestoreFromTarget lists backups, one of which the operator has to name.
+// IsChoice reports whether an error of FromTarget lists backups, one of which the operator has to name.
 func IsChoice(err error) bool { return errors.As(err, new(cluster.ChoiceError)) }
 
 // targetAt returns the row of a key file's target, with the URL and the credentials of the file.
@@ -120,11 +121,11 @@ func targetAt(h backup.Header, v state.View, from restic.KeyFile) (*api.BackupTa
 }
 
 // isReplaced reports whether the restore removes a node of the backup.
-func (r Restoration) isReplaced(n *api.Node) bool {
+func (r Host) isReplaced(n *api.Node) bool {
 	return len(r.Hosts) > 0 || r.Rehearsal || n.Role == string(ca.Engine) || n.Name == r.Node
 }
 
-func recordOf(h backup.Header, v state.View, r Restoration) *datadir.Restored {
+func recordOf(h backup.Header, v state.View, r Host) *datadir.Restored {
 	record := &datadir.Restored{Source: r.Source, TakenAt: h.CreatedAt, At: time.Now().UTC(), Hosts: r.Hosts}
 	record.Rehearsal = r.Rehearsal
 	if l := v.Cluster().GetLineage(); l != nil {
@@ -159,7 +160,7 @@ func beginRestore(f *datadir.Folder, record *datadir.Restored) error {
 }
 
 // restore writes the log and then the membership, which completes the restore. also is a further change, or nil.
-func restore(f *datadir.Folder, h backup.Header, v state.View, r Restoration, also *api.Command) error {
+func restore(f *datadir.Folder, h backup.Header, v state.View, r Host, also *api.Command) error {
 	key, err := seal.KeyOf(h.DataKey)
 	if err != nil {
 		return err
@@ -246,25 +247,4 @@ type frozen struct{ *state.State }
 
 func (frozen) Propose(context.Context, *api.Command) (state.Result, error) {
 	return state.Result{}, errors.New("this state is read-only")
-}
-
-// Recover makes this host, with its log, the only engine of its cluster. The other engines are
-// removed once it leads. They may have committed entries that this log lacks, so volumes are treated as in a restore.
-func Recover(f *datadir.Folder, log *slog.Logger) error {
-	keys, err := f.Keys()
-	if err != nil {
-		return err
-	}
-	settings, err := f.Settings()
-	if err != nil {
-		return err
-	}
-	if err := store.Recover(store.Config{
-		Dir: f.Dir, NodeID: f.ID, Address: settings.Advertise, Key: keys.Disk, Logger: log,
-	}, restored); err != nil {
-		return err
-	}
-	// Only now: if the log can't be recovered, the other engines must stay.
-	settings.Alone = true
-	return f.SetSettings(settings)
 }

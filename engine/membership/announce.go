@@ -1,4 +1,4 @@
-package engine
+package membership
 
 import (
 	"context"
@@ -19,11 +19,11 @@ import (
 )
 
 // announcement returns this engine's announcement.
-func (e *Engine) announcement() *api.AnnounceRequest {
+func (m *Member) announcement() *api.AnnounceRequest {
 	return &api.AnnounceRequest{
-		NodeId: e.id, Address: e.address, Applied: e.store.Applied(), CommandSet: state.CommandSet,
-		Version: e.cfg.Version, Unfit: e.fitness.Why(time.Now()),
-		Rejoining: e.store.Rejoining(), Repaired: e.store.Repaired(),
+		NodeId: m.ID, Address: m.Address, Applied: m.Store.Applied(), CommandSet: state.CommandSet,
+		Version: m.Version, Unfit: m.Fitness.Why(time.Now()),
+		Rejoining: m.Store.Rejoining(), Repaired: m.Store.Repaired(),
 	}
 }
 
@@ -36,8 +36,8 @@ const (
 
 // announce announces this engine to the leader until ctx ends, and stores the membership that it
 // returns.
-func (e *Engine) announce(ctx context.Context) {
-	client := enginepool.New(e.addresses, e.cfg.Wallet.Client(ca.ProtoHTTP))
+func (m *Member) announce(ctx context.Context) {
+	client := enginepool.New(m.addresses, m.Wallet.Client(ca.ProtoHTTP))
 	defer client.CloseIdleConnections()
 	others := apiconnect.NewNodeServiceClient(client, enginepool.URL, connect.WithGRPC())
 	again := time.NewTimer(0)
@@ -49,26 +49,26 @@ func (e *Engine) announce(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-again.C:
-		case <-e.store.NewLeader(): // announce to it immediately
-			if leader := e.otherLeader(); leader == informed || leader == "" {
+		case <-m.Store.NewLeader(): // announce to it immediately
+			if leader := m.OtherLeader(); leader == informed || leader == "" {
 				continue
 			}
 		}
-		informed = e.otherLeader()
-		m, err := e.announceOnce(ctx, others, &ahead)
+		informed = m.OtherLeader()
+		own, err := m.announceOnce(ctx, others, &ahead)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
 			client.CloseIdleConnections() // the next connection uses the current certificate
 			if text := err.Error(); text != logged {
-				e.cfg.Logger.Warn("cannot reach the leader", "error", err)
+				m.Logger.Warn("cannot reach the leader", "error", err)
 				logged = text
 			}
 			again.Reset(announceAgain)
 			continue
-		case m != nil && e.cfg.Membership != nil:
-			e.cfg.Membership(m)
+		case own != nil && m.Changed != nil:
+			m.Changed(own)
 		}
 		logged = ""
 		again.Reset(wake.Aligned(announceEvery))
@@ -77,19 +77,19 @@ func (e *Engine) announce(ctx context.Context) {
 
 // announceOnce sends one announcement, with the clock's lead over the leader's as measured by the
 // previous one, and measures it again.
-func (e *Engine) announceOnce(
+func (m *Member) announceOnce(
 	ctx context.Context, others apiconnect.NodeServiceClient, ahead *time.Duration,
 ) (*api.Membership, error) {
-	if e.store.Leads() {
-		e.cfg.Wallet.SetLeaderTime(time.Now())
-		if !e.isLoaded() { // an old state may have this host as a worker, which would delete its log
+	if m.Store.Leads() {
+		m.Wallet.SetLeaderTime(time.Now())
+		if !m.isLoaded() { // an old state may have this host as a worker, which would delete its log
 			return nil, nil
 		}
-		return enroll.Membership(e.store.View(), e.id), nil
+		return enroll.Membership(m.Store.View(), m.ID), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	a := e.announcement()
+	a := m.announcement()
 	a.ClockAhead = durationpb.New(*ahead)
 	sent := time.Now()
 	r, err := others.Announce(ctx, connect.NewRequest(a))
@@ -97,28 +97,28 @@ func (e *Engine) announceOnce(
 		return nil, err
 	}
 	if r.Msg.Now != nil { // older engines don't send it
-		e.cfg.Wallet.SetLeaderTime(r.Msg.Now.AsTime())
+		m.Wallet.SetLeaderTime(r.Msg.Now.AsTime())
 		*ahead = fitness.Ahead(sent.Round(0), r.Msg.Now.AsTime(), time.Now().Round(0))
 	}
-	if e.otherLeader() != "" {
-		e.isReady()
+	if m.OtherLeader() != "" {
+		m.Ready()
 	}
 	return r.Msg.Membership, nil
 }
 
 // addresses returns the addresses of other engines, the leader's first.
-func (e *Engine) addresses() []string {
+func (m *Member) addresses() []string {
 	var all []string
 	add := func(address string) {
-		if address != "" && address != e.address && !slices.Contains(all, address) {
+		if address != "" && address != m.Address && !slices.Contains(all, address) {
 			all = append(all, address)
 		}
 	}
-	add(e.otherLeader())
-	for _, p := range e.cfg.Folder.Membership().GetEngines() {
+	add(m.OtherLeader())
+	for _, p := range m.Folder.Membership().GetEngines() {
 		add(p.Address)
 	}
-	for _, p := range enroll.Engines(e.store.View()) {
+	for _, p := range enroll.Engines(m.Store.View()) {
 		add(p.Address)
 	}
 	return all

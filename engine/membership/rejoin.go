@@ -1,9 +1,10 @@
-package engine
+package membership
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
@@ -18,51 +19,34 @@ import (
 	"orch/engine/store"
 )
 
-// IsDamage reports whether an error of Open or Run means that the engine's log is damaged. Rejoin replaces it.
-func IsDamage(err error) bool { return store.IsDamage(err) }
-
-// SetLogAside moves the log of an engine that doesn't run to a folder that orch never deletes, and returns that folder.
-func SetLogAside(f *datadir.Folder) (string, error) { return store.SetAside(f.Dir) }
-
 // rejoinTimeout is the time limit for an engine's answer to a request to rejoin.
 const rejoinTimeout = 5 * time.Second
 
 // Rejoin makes one attempt to replace the damaged log of an engine that doesn't run. Once the leader has removed the
-// engine from the voters, it sets the files aside and creates an empty log, which the leader fills after Open. Until
-// then it changes nothing, and its error names the way out.
-func Rejoin(ctx context.Context, cfg Config, damage error) error {
-	others := otherEngines(cfg.Folder)
+// engine from the voters, it sets the files aside and creates an empty log, which the leader fills once the engine
+// runs. Until then it changes nothing, and its error names the way out.
+func Rejoin(ctx context.Context, f *datadir.Folder, wallet *ca.Wallet, logger *slog.Logger, damage error) error {
+	others := f.OtherEngines()
 	if len(others) == 0 {
 		return fmt.Errorf("no other engine has a copy, so nothing was changed: put back raft.db and snapshots/ "+
 			"from a copy of %s and restart orch, or run `orch cluster leave --force` and then "+
-			"`orch cluster restore FILE` with a backup", cfg.Folder.Dir)
+			"`orch cluster restore FILE` with a backup", f.Dir)
 	}
-	keys, err := cfg.Folder.Keys()
+	keys, err := f.Keys()
 	if err != nil {
 		return err
 	}
-	at, err := requestRemoval(ctx, cfg.Wallet, others, cfg.Folder.Membership().GetName(), damage)
+	at, err := requestRemoval(ctx, wallet, others, f.Membership().GetName(), damage)
 	if err != nil {
 		return err
 	}
-	aside, err := store.Reset(store.Config{Dir: cfg.Folder.Dir, Key: keys.Disk, Logger: cfg.Logger},
+	aside, err := store.Reset(store.Config{Dir: f.Dir, Key: keys.Disk, Logger: logger},
 		store.Removal{Index: at.Index, Term: at.Term, StateIndex: at.StateIndex})
 	if err != nil {
 		return fmt.Errorf("it rejoins once it can write to its data folder: %w", err)
 	}
-	cfg.Logger.Warn("the leader has removed this engine from the voters; copying the log from it", "set_aside", aside)
+	logger.Warn("the leader has removed this engine from the voters; copying the log from it", "set_aside", aside)
 	return nil
-}
-
-// otherEngines returns the cluster's other engines, as far as a host knows them.
-func otherEngines(f *datadir.Folder) []*api.Peer {
-	var all []*api.Peer
-	for _, p := range f.Membership().GetEngines() {
-		if p.NodeId != f.ID {
-			all = append(all, p)
-		}
-	}
-	return all
 }
 
 // requestRemoval reports damage to all other engines, so that each can name it even while none leads. It returns the

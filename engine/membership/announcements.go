@@ -1,4 +1,4 @@
-package engine
+package membership
 
 import (
 	"sync"
@@ -20,7 +20,9 @@ type announcement struct {
 	at time.Time
 }
 
-func (h *announcements) reset() {
+// Elected forgets the announcements of earlier terms. It must be called whenever the leader's loops start.
+func (m *Member) Elected() {
+	h := &m.announcements
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.all, h.since = nil, time.Now()
@@ -68,16 +70,16 @@ func (h *announcements) forQuorum() map[string]quorum.Announcement {
 	return out
 }
 
-// noteAnnouncement stores an engine's announcement.
-func (e *Engine) noteAnnouncement(a *api.AnnounceRequest) {
-	e.damages.update(a.NodeId, func(r *damage) { r.back = true })
+// NoteAnnouncement stores an engine's announcement.
+func (m *Member) NoteAnnouncement(a *api.AnnounceRequest) {
+	m.damages.update(a.NodeId, func(r *damage) { r.back = true })
 	if a.Repaired != "" {
-		e.noteEngine("engine.repaired", a.NodeId, true, a.Repaired)
+		m.noteEngine("engine.repaired", a.NodeId, true, a.Repaired)
 	}
-	e.announcements.mu.Lock()
-	defer e.announcements.mu.Unlock()
-	if e.announcements.all == nil {
-		e.announcements.all = map[string]*announcement{}
+	m.announcements.mu.Lock()
+	defer m.announcements.mu.Unlock()
+	if m.announcements.all == nil {
+		m.announcements.all = map[string]*announcement{}
 	}
-	e.announcements.all[a.NodeId] = &announcement{a, time.Now()}
+	m.announcements.all[a.NodeId] = &announcement{a, time.Now()}
 }

@@ -1,4 +1,4 @@
-package engine
+package dispatch
 
 import (
 	"context"
@@ -12,13 +12,13 @@ import (
 	"orch/engine/state"
 )
 
-// traffic returns the traffic from the ingress of all nodes that are up to a service's new version, or to
+// Traffic returns the traffic from the ingress of all nodes that are up to a service's new version, or to
 // the previous one. While a rollout mirrors requests, it is that of the mirrored ones: their copies, or
 // themselves. It fails if a node doesn't answer, as that node may have had all the traffic.
-func (e *Engine) traffic(
+func (d *Dispatcher) Traffic(
 	ctx context.Context, service string, before bool, window time.Duration,
 ) (*api.TrafficCount, error) {
-	v := e.store.View()
+	v := d.Store.View()
 	svc := v.Service(service)
 	if svc == nil {
 		return nil, fmt.Errorf("there is no service %q any more", service)
@@ -34,8 +34,7 @@ func (e *Engine) traffic(
 			continue
 		}
 		all.Go(func() error {
-			e.dispatcher.Connected(ctx, n.Id) // if not, Ask returns the error
-			a, err := e.dispatcher.Ask(ctx, n.Id, &api.Ask{What: &api.Ask_Traffic{Traffic: &api.TrafficQuery{
+			a, err := d.AskWhenConnected(ctx, n.Id, &api.Ask{What: &api.Ask_Traffic{Traffic: &api.TrafficQuery{
 				Service: service, Version: version, Window: durationpb.New(window), Mirrored: mirrored,
 			}}})
 			answers[i] = a.GetTraffic()
@@ -58,4 +57,32 @@ func (e *Engine) traffic(
 		}
 	}
 	return sum, nil
+}
+
+// returnTrip is the part of a probe's time that is reserved for the answer to travel back.
+const returnTrip = 500 * time.Millisecond
+
+// ExecInTask runs a command in a task, on whichever node it is.
+func (d *Dispatcher) ExecInTask(
+	ctx context.Context, task string, command []string,
+) (exitCode int32, output string, err error) {
+	t := d.Store.View().Task(task)
+	if t == nil {
+		return -1, "", fmt.Errorf("there is no task %q any more", task)
+	}
+	d.Connected(ctx, t.NodeId) // if not, Exec returns the error
+	timeout := time.Duration(0)
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = max(time.Until(deadline)-returnTrip, returnTrip)
+	}
+	return d.Exec(ctx, t.NodeId, task, command, timeout)
+}
+
+// Address returns the address at which an engine reaches a port of a service: through the ingress of its own host,
+// as engines aren't in the services' networks.
+func (d *Dispatcher) Address(ctx context.Context, engine, service string, port uint32) (string, error) {
+	a, err := d.AskWhenConnected(ctx, engine, &api.Ask{What: &api.Ask_Address{Address: &api.AddressQuery{
+		Service: service, Port: port,
+	}}})
+	return a.GetAddress(), err
 }

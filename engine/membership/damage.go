@@ -1,14 +1,12 @@
-package engine
+package membership
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/engine/membership/enroll"
@@ -72,59 +70,51 @@ func (d *damages) hasRejoined(voter string) (is bool) {
 	return is
 }
 
-// nodeService implements api.NodeService.
-type nodeService struct {
+// NodeService implements api.NodeService.
+type NodeService struct {
 	*enroll.Server
-	e *Engine
+	Member *Member
 }
 
 // Rejoin implements api.NodeService.
-func (s nodeService) Rejoin(
+func (s NodeService) Rejoin(
 	ctx context.Context, r *connect.Request[api.RejoinRequest],
 ) (*connect.Response[api.RejoinResponse], error) {
-	e, id := s.e, ca.From(ctx).ID
-	if e.damages.report(id, r.Msg.Damage, time.Now()) {
-		e.noteEngine("engine.damaged", id, false, r.Msg.Damage)
+	m, id := s.Member, ca.From(ctx).ID
+	if m.damages.report(id, r.Msg.Damage, time.Now()) {
+		m.noteEngine("engine.damaged", id, false, r.Msg.Damage)
 	}
-	if !e.serving.Load() {
+	if !m.Serving() {
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("it does not lead"))
 	}
-	if err := e.MayLeave(id); err != nil {
+	if err := m.MayLeave(id); err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	e.changing.Lock()
-	defer e.changing.Unlock()
-	e.announcements.forget(id) // or the engine would get its vote back for the log that it has lost
-	at, err := e.store.Expel(ctx, id)
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	m.announcements.forget(id) // or the engine would get its vote back for the log that it has lost
+	at, err := m.Store.Expel(ctx, id)
 	if err != nil {
 		return nil, enroll.Unavailable(err)
 	}
-	e.damages.update(id, func(r *damage) { r.removed = true })
+	m.damages.update(id, func(r *damage) { r.removed = true })
 	return connect.NewResponse(&api.RejoinResponse{Index: at.Index, Term: at.Term, StateIndex: at.StateIndex}), nil
 }
 
 // noteRejoined adds an event for each engine that votes again after damage.
-func (e *Engine) noteRejoined() {
-	for _, s := range e.servers() {
-		if s.Voter && e.damages.hasRejoined(s.ID) {
-			e.noteEngine("engine.rejoined", s.ID, false, "it has copied the log from the leader and votes again")
+func (m *Member) noteRejoined() {
+	for _, s := range m.servers() {
+		if s.Voter && m.damages.hasRejoined(s.ID) {
+			m.noteEngine("engine.rejoined", s.ID, false, "it has copied the log from the leader and votes again")
 		}
 	}
 }
 
-// noteEngine adds an event about an engine.
-func (e *Engine) noteEngine(kind, id string, repeats bool, message string) {
-	e.history.Note(repeats, &api.Event{
-		Time: timestamppb.Now(), Scope: api.ScopeNode, Type: kind, Message: message,
-		Node: cmp.Or(e.store.View().Node(id).GetName(), id),
-	})
-}
-
 // describeDamage adds to an engine's status that its log is damaged, if it is.
-func (e *Engine) describeDamage(s *api.EngineStatus) {
+func (m *Member) describeDamage(s *api.EngineStatus) {
 	voter := s.State != api.EngineJoining
-	s.Damage = e.damages.of(s.NodeId, voter, time.Now())
-	if a := e.announcements.get(s.NodeId); s.Damage == "" && a != nil && a.Rejoining && !voter {
+	s.Damage = m.damages.of(s.NodeId, voter, time.Now())
+	if a := m.announcements.get(s.NodeId); s.Damage == "" && a != nil && a.Rejoining && !voter {
 		s.Damage = "its raft log was damaged" // it has told an earlier leader how
 	}
 	if s.Damage == "" {

@@ -1,0 +1,100 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/api/apiconnect"
+	"orch/engine/security/access"
+	"orch/engine/security/ca"
+)
+
+const (
+	// loadTimeout is how long a request waits for an engine that has a leader to apply its log.
+	loadTimeout = 4 * time.Second
+	// electionTimeout is how long an engine that has started may lack a leader although a majority of them runs.
+	electionTimeout = 5 * time.Second
+)
+
+// isLoaded reports whether the state is at least the one with which this engine last stopped. Raft applies the log only
+// once a leader has confirmed it. Until then, the state is that of a snapshot of any age, or empty.
+func (m *Member) isLoaded() bool { return m.Store.Replayed() && m.Store.View().Cluster() != nil }
+
+func (m *Member) hasLeader() bool { return m.Store.Leads() || m.OtherLeader() != "" }
+
+// Authorize returns nil if this engine may answer a request from its own state.
+func (m *Member) Authorize(r *http.Request) error {
+	if !m.isLoaded() {
+		ctx, cancel := context.WithTimeout(r.Context(), loadTimeout)
+		defer cancel()
+		_ = until(ctx, func() bool { return m.isLoaded() || !m.hasLeader() })
+	}
+	isLoaded, caller := m.isLoaded(), ca.From(r.Context())
+	err := access.Check(m.Store.View(), caller, r.URL.Path)
+	switch {
+	case isLoaded, err == nil && r.URL.Path == access.Metrics: // an engine's own metrics don't come from the state
+		return err
+	case r.URL.Path == apiconnect.NodeServiceRejoinProcedure && caller.Verified && m.knows(caller):
+		return nil // it only records the damage
+	case m.IsStalled():
+		return connect.NewError(connect.CodeUnavailable, errors.New(m.WhyNoLeader()))
+	case m.hasLeader():
+		loading := connect.NewError(connect.CodeUnavailable, errors.New("the engine is still reading its log"))
+		loading.Meta().Set(api.ReasonHeader, api.ReasonAgain)
+		return loading
+	}
+	why := m.whyNoQuorum()
+	if caller.Verified {
+		why += m.missingEngines()
+	}
+	refusal := connect.NewError(connect.CodeUnavailable, errors.New(why))
+	refusal.Meta().Set(api.ReasonHeader, api.ReasonNoQuorum)
+	return refusal
+}
+
+// knows reports whether a peer is an engine by raft's configuration or this host's membership, which need no state.
+func (m *Member) knows(peer ca.Identity) bool {
+	return peer.Role == ca.Engine && (m.isServer(peer.ID) || slices.Contains(m.Wallet.Credentials().Engines, peer.ID))
+}
+
+// AuthorizeRaft returns nil if a peer may exchange raft messages with this engine. The state may not show yet that the
+// peer was removed, so the engines that this host knows get the first chance to load it.
+func (m *Member) AuthorizeRaft(peer ca.Identity) error {
+	if !m.knows(peer) && !m.isLoaded() && (m.Store.Leads() || time.Since(m.Opened) < electionTimeout) {
+		return errors.New("it is not a known engine, and the log isn't read yet")
+	}
+	return access.Raft(m.Store.View(), peer)
+}
+
+// WhileAllowed wraps next, whose requests are long: they end when the caller may not make them any more.
+func (m *Member) WhileAllowed(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithCancelCause(r.Context())
+		changes := m.Store.Watch()
+		var watch sync.WaitGroup
+		defer watch.Wait()
+		defer changes.Stop()
+		defer cancel(nil)
+		watch.Go(func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-changes.Wake():
+					changes.Take()
+					if err := access.Check(m.Store.View(), ca.From(ctx), r.URL.Path); err != nil {
+						cancel(err)
+					}
+				}
+			}
+		})
+		next.ServeHTTP(w, r.WithContext(ctx))
+	})
+}

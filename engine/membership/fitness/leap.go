@@ -1,0 +1,120 @@
+package fitness
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"os"
+	"sync"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/control/loop"
+	"orch/engine/state"
+	"orch/internal/atomicfile"
+	"orch/internal/wake"
+)
+
+// saveClockEvery is the interval at which an engine stores its timeline.
+const saveClockEvery = 10 * time.Minute
+
+// Clock knows whether this engine believes its host's clock. While it doesn't, nothing expires.
+type Clock struct {
+	Corrected wake.Signal // the leader's loops wait for times that no longer hold
+
+	file   string
+	logger *slog.Logger
+
+	mu       sync.Mutex
+	timeline Timeline
+	at       time.Time // when timeline was advanced, with a monotonic reading
+}
+
+// Advance returns the timeline at a result of time.Now.
+func (c *Clock) Advance(now time.Time) Timeline {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.timeline = c.timeline.Advance(now.Sub(c.at), now, state.ClockTolerance)
+	c.at = now
+	return c.timeline
+}
+
+// IfBelieved returns a decision that is next while the clock is believed, and otherwise instead, which may be nil.
+func (c *Clock) IfBelieved(next, instead loop.Next) loop.Next {
+	return func(v state.View, now time.Time) ([]*api.Command, time.Time) {
+		switch {
+		case c.Advance(now).Leap == 0:
+			return next(v, now)
+		case instead != nil:
+			return instead(v, now)
+		}
+		return nil, time.Time{}
+	}
+}
+
+// Doubt returns why the clock isn't believed, or "" if it is.
+func (c *Clock) Doubt() string {
+	t := c.Advance(time.Now())
+	days, left := math.Round(t.Leap.Abs().Hours()/24), math.Ceil((DoubtFor - t.Doubted).Hours())
+	held := fmt.Sprintf("the trash, backups, images and previews don't expire for another %.0fh", left)
+	switch {
+	case t.Leap > 0:
+		return fmt.Sprintf("it was off for %.0fd, or its clock has jumped ahead; in case the clock is wrong, %s",
+			days, held)
+	case t.Leap < 0:
+		return fmt.Sprintf("its clock was set back by %.0fd; in case it is wrong, scheduled backups wait, and %s",
+			days, held)
+	}
+	return ""
+}
+
+// OpenClock continues the timeline in a file. Without one, the host's certificate shows whether it was off for long.
+func OpenClock(file string, leaf *x509.Certificate, logger *slog.Logger) *Clock {
+	c := &Clock{file: file, logger: logger, at: time.Now()}
+	b, err := os.ReadFile(c.file)
+	if err == nil {
+		if err = json.Unmarshal(b, &c.timeline); err == nil {
+			return c
+		}
+	}
+	if !errors.Is(err, os.ErrNotExist) {
+		c.logger.Warn("cannot read when this engine last ran; going by its certificate", "error", err)
+	}
+	c.timeline = Timeline{Expected: c.at.Round(0)}
+	if c.at.After(leaf.NotAfter) || c.at.Before(leaf.NotBefore) {
+		c.timeline.Expected = leaf.NotBefore
+	}
+	return c
+}
+
+// Watch follows the clock until ctx ends. It stores the timeline, and reports a leap once this engine leads.
+func (c *Clock) Watch(ctx context.Context, leads func() bool, report func(doubt string)) {
+	var saved time.Time
+	var before time.Duration
+	for isReported := false; ctx.Err() == nil; wake.Sleep(ctx, wake.Aligned(time.Second)) {
+		t := c.Advance(time.Now())
+		if t.Leap == 0 && before != 0 || t.Leap < before-state.ClockTolerance {
+			c.Corrected.Set()
+			isReported, saved = false, time.Time{}
+		}
+		if before = t.Leap; t.Leap != 0 && !isReported && leads() {
+			c.logger.Warn("this engine doubts its clock", "reason", c.Doubt())
+			report(c.Doubt())
+			isReported = true
+		}
+		if time.Since(saved) < saveClockEvery {
+			continue
+		}
+		b, err := json.Marshal(t)
+		if err == nil {
+			err = atomicfile.WriteFile(c.file, b, 0o600)
+		}
+		if saved = time.Now(); err != nil {
+			c.logger.Warn("cannot record that this engine runs", "error", err)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"orch/engine/membership/fitness"
+	"orch/internal/wake"
+)
+
+const (
+	// fitEvery is the interval at which an engine checks whether it can do its work.
+	fitEvery = time.Second
+	// transferTimeout is the time limit for a transfer of leadership.
+	transferTimeout = 2 * time.Second
+)
+
+// watchFitness checks periodically, and after failures, whether this engine can do its work. If it
+// can't, it hands leadership to one that can.
+func (m *Member) watchFitness(ctx context.Context) {
+	for {
+		now := time.Now()
+		m.Fitness.Add(now, errors.Join(fitness.Host(m.Folder.Dir), m.Store.Trouble()))
+		if m.Serving() {
+			m.Fitness.Add(now, m.clocks()[m.ID])
+		}
+		if why := m.Fitness.Why(now); why != "" && m.Store.Leads() {
+			if fit := m.otherFitEngines(); len(fit) > 0 {
+				m.Logger.Warn("this engine can't do its work; handing leadership over", "reason", why)
+				m.transfer(ctx, fit)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wake.Aligned(fitEvery)):
+		case <-m.failed.C():
+		}
+	}
+}
+
+// HandOver transfers leadership to another engine, if this one leads and there is another.
+func (m *Member) HandOver() {
+	if m.Store.Leads() && len(m.Store.Members()) > 1 {
+		m.transfer(context.Background(), m.otherFitEngines())
+	}
+}
+
+// transfer hands leadership to one of the fit engines, or to any engine if none is fit.
+func (m *Member) transfer(ctx context.Context, fit []string) {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	hand := m.Store.Transfer
+	if len(fit) > 0 {
+		hand = func(ctx context.Context) error { return m.Store.TransferTo(ctx, fit...) }
+	}
+	if err := hand(ctx); err != nil {
+		m.Logger.Warn("cannot hand leadership over", "error", err)
+	}
+}
+
+// otherFitEngines returns the ids of the other engines that could lead.
+func (m *Member) otherFitEngines() []string {
+	unfit := m.Unfit()
+	var fit []string
+	for _, s := range m.servers() {
+		heard := m.announcements.get(s.ID) != nil && m.announcements.fresh(s.ID)
+		if s.ID != m.ID && s.Voter && heard && unfit[s.ID] == "" {
+			fit = append(fit, s.ID)
+		}
+	}
+	return fit
+}
+
+// clocks returns the errors of engines' clocks, by engine id, as the leader knows them.
+func (m *Member) clocks() map[string]error {
+	ahead := map[string]time.Duration{m.ID: 0}
+	for _, s := range m.servers() {
+		if a := m.announcements.get(s.ID); a != nil && s.ID != m.ID && m.announcements.fresh(s.ID) {
+			ahead[s.ID] = a.ClockAhead.AsDuration()
+		}
+	}
+	return fitness.Clocks(m.ID, ahead)
+}
+
+// Unfit implements clusterapi.Engines. It returns why engines can't do their work, by node id. Only
+// the leader knows this about others.
+func (m *Member) Unfit() map[string]string {
+	unfit := map[string]string{}
+	if m.Serving() {
+		for id, err := range m.clocks() {
+			unfit[id] = err.Error()
+		}
+		for _, s := range m.servers() {
+			if a := m.announcements.get(s.ID); a != nil && a.Unfit != "" {
+				unfit[s.ID] = a.Unfit
+			}
+		}
+	}
+	if why := m.Fitness.Why(time.Now()); why != "" {
+		unfit[m.ID] = why
+	}
+	return unfit
+}
+
+// Failed implements clusterapi.Engines.
+func (m *Member) Failed(err error) bool {
+	if !fitness.IsHostError(err) {
+		return false
+	}
+	m.Fitness.Add(time.Now(), err)
+	m.failed.Set()
+	return true
+}

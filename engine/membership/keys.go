@@ -1,0 +1,80 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/api/apiconnect"
+	"orch/engine/membership/datadir"
+	"orch/engine/membership/enginepool"
+	"orch/engine/security/ca"
+)
+
+// Relock locks or unlocks this host's keys as the cluster requires.
+func (m *Member) Relock() {
+	v := m.Store.View()
+	if v.Cluster() == nil {
+		return
+	}
+	key, err := m.Enroll.UnlockKey(v)
+	if err == nil {
+		err = m.Folder.SetUnlockKey(datadir.UnlockKey(key))
+	}
+	if err != nil {
+		m.Logger.Error("cannot apply the cluster's autolock to this engine's keys", "error", err)
+	}
+}
+
+// RecordFormat records the cluster's format in the data folder, so that an older orch refuses to start on it.
+func (m *Member) RecordFormat() {
+	format := m.Store.View().Format()
+	keys, err := m.Folder.Keys()
+	if err == nil && format > keys.Format {
+		err = m.Folder.UpdateKeys(func(k *datadir.Keys) { k.Format = format })
+	}
+	if err != nil {
+		m.Logger.Error("cannot record the cluster's format in the data folder", "error", err)
+	}
+}
+
+// FetchKeys gets the cluster's data key and unlock key from the other engines.
+func FetchKeys(ctx context.Context, f *datadir.Folder, wallet *ca.Wallet, logger *slog.Logger) error {
+	addresses := func() []string {
+		var all []string
+		for _, p := range f.OtherEngines() {
+			all = append(all, p.Address)
+		}
+		return all
+	}
+	client := enginepool.New(addresses, wallet.Client(ca.ProtoHTTP))
+	defer client.CloseIdleConnections()
+	others := apiconnect.NewNodeServiceClient(client, enginepool.URL, connect.WithGRPC())
+	again := time.NewTicker(announceAgain)
+	defer again.Stop()
+	for {
+		try, cancel := context.WithTimeout(ctx, 5*time.Second)
+		r, err := others.Keys(try, connect.NewRequest(&api.KeysRequest{}))
+		cancel()
+		if err == nil {
+			if err := f.UpdateKeys(func(k *datadir.Keys) { k.Data = r.Msg.DataKey }); err != nil {
+				return err
+			}
+			var key datadir.UnlockKey
+			if len(r.Msg.UnlockKey) > 0 {
+				key = r.Msg.UnlockKey
+			}
+			return f.SetUnlockKey(key)
+		}
+		logger.Warn("cannot get the cluster's data key yet; retrying", "error", err)
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("cannot get the cluster's data key from its engines: %w", err)
+		case <-again.C:
+		}
+	}
+}

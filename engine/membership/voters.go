@@ -1,0 +1,162 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/control/loop"
+	"orch/engine/membership/quorum"
+	"orch/engine/state"
+	"orch/internal/wake"
+)
+
+// MayLeave implements clusterapi.Engines. It returns an error if the other engines would have no quorum
+// without a node. A new leader first waits a moment for their announcements. If the node is the leader itself, it
+// hands over while it is still an engine, as the election may need its vote, and the error says to ask its successor.
+func (m *Member) MayLeave(node string) (err error) {
+	_ = until(context.Background(), func() bool {
+		err = quorum.Removal(node, m.Store.View().Nodes(), m.servers(), m.announcements.forQuorum(), time.Now())
+		return err == nil || !m.announcements.young()
+	})
+	if err == nil && node == m.ID {
+		m.HandOver()
+		return errHandingOver{}
+	}
+	return err
+}
+
+// errHandingOver has the request repeated.
+type errHandingOver struct{}
+
+func (errHandingOver) Error() string {
+	return "another engine has to become the leader first: try again"
+}
+func (errHandingOver) Again() bool { return true }
+
+// goneWithin is the time limit for removing an engine from raft's servers.
+const goneWithin = 10 * time.Second
+
+// Gone returns once an engine is no longer one of raft's servers.
+func (m *Member) Gone(ctx context.Context, node string) error {
+	ctx, cancel := context.WithTimeout(ctx, goneWithin)
+	defer cancel()
+	return until(ctx, func() bool { return !m.isServer(node) })
+}
+
+// forgottenAfter is the time without contact to a leader after which a demoted engine was removed from
+// raft's servers without noticing: a leader contacts its servers far more often.
+const forgottenAfter = 5 * time.Second
+
+// Retire hands over the leadership of a demoted or removed engine and returns once the engine has no vote any more,
+// or when ctx ends. Until then the others may need its vote to commit its removal.
+func (m *Member) Retire(ctx context.Context) {
+	m.HandOver()
+	heard := time.Now()
+	_ = until(ctx, func() bool {
+		if id, _ := m.Store.Leader(); id != "" {
+			heard = time.Now()
+		}
+		return !m.isServer(m.ID) || time.Since(heard) > forgottenAfter
+	})
+}
+
+// membersEvery is the interval at which the leader compares raft's servers with the wanted engines. Once the
+// log hasn't grown for idleAfter, it is announceEvery.
+const membersEvery, idleAfter = 250 * time.Millisecond, 10 * time.Second
+
+// Lead is the loop that adjusts raft's servers to the wanted engines, one step at a time, and advances a rotation
+// of the CA and the cluster's command set.
+func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
+	applied, grown := m.Store.Applied(), time.Now()
+	for {
+		if now := m.Store.Applied(); now != applied {
+			applied, grown = now, time.Now()
+		}
+		pause := membersEvery
+		if time.Since(grown) > idleAfter {
+			pause = wake.Aligned(announceEvery)
+		}
+		if !r.Sleep(ctx, pause) {
+			return nil
+		}
+		m.NoteAnnouncement(m.announcement())
+		if !m.Serving() {
+			continue
+		}
+		v := m.Store.View()
+		if err := m.changeMembers(ctx, v); err != nil {
+			return err
+		}
+		m.noteRejoined()
+		if err := errors.Join(m.Enroll.Step(ctx), m.raise(ctx, v)); err != nil {
+			return err
+		}
+	}
+}
+
+// changeMembers takes the next step toward the wanted engines, if there is one.
+func (m *Member) changeMembers(ctx context.Context, v state.View) error {
+	announced := m.announcedWithImages(ctx)
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	s := quorum.Next(v.Engines(), m.servers(), announced, m.Store.Applied(), time.Now())
+	if s == nil {
+		return nil
+	}
+	m.Logger.Info("changing the engines", "action", s.Action, "node", s.ID, "address", s.Address)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	var err error
+	switch {
+	case s.Action == quorum.Remove && s.ID == m.ID:
+		err = m.Store.Transfer(ctx) // the next leader removes it
+	case s.Action == quorum.Remove:
+		err = m.Store.Remove(ctx, s.ID)
+	case s.Action == quorum.Promote, s.Action == quorum.Move && s.Voter:
+		err = m.Store.AddVoter(ctx, s.ID, s.Address)
+	default:
+		err = m.Store.AddNonvoter(ctx, s.ID, s.Address)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot %s engine %s: %w", s.Action, s.ID, err)
+	}
+	return nil
+}
+
+// raise sets the cluster's command set to the newest one that all engines support.
+func (m *Member) raise(ctx context.Context, v state.View) error {
+	set := uint32(state.CommandSet)
+	for _, s := range m.servers() {
+		a := m.announcements.get(s.ID)
+		if a == nil {
+			return nil
+		}
+		set = min(set, a.CommandSet)
+	}
+	if c := v.Cluster(); c == nil || c.Version >= set {
+		return nil
+	}
+	_, err := m.Store.Propose(ctx, &api.Command{
+		Time: timestamppb.Now(), Version: 1, Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Version: set}},
+	})
+	return err
+}
+
+// announcedWithImages returns the engines' announcements, and marks those that must copy layers before they may vote.
+func (m *Member) announcedWithImages(ctx context.Context) map[string]quorum.Announcement {
+	behind := map[string]bool{}
+	for _, s := range m.servers() {
+		behind[s.ID] = !s.Voter && (!m.announcements.fresh(s.ID) || m.LacksImages(ctx, s.ID))
+	}
+	announced := m.announcements.forQuorum()
+	for id, a := range announced {
+		a.LacksImages = behind[id]
+		announced[id] = a
+	}
+	return announced
+}
