@@ -1,10 +1,8 @@
 package ingress
 
 import (
-	"bytes"
 	"context"
 	"net/http"
-	"strings"
 
 	"orch/agent/dataplane/rules"
 )
@@ -50,66 +48,17 @@ func (f *frontend) admit(
 
 func neverGone() bool { return false }
 
-// isPreflight reports whether the request is a CORS preflight request.
-func (r *request) isPreflight() bool {
-	if string(r.method) != http.MethodOptions || !r.body.empty() || r.upgrades {
-		return false
-	}
-	var p rules.Preflight
-	for _, l := range r.lines {
-		name, _, _ := bytes.Cut(l, colon)
-		p.See(string(name))
-	}
-	return p.Is()
-}
-
-// isPreflight2 reports whether an HTTP/2 request is a CORS preflight request.
-func isPreflight2(r *http.Request) bool {
-	if r.Method != http.MethodOptions || r.ContentLength != 0 {
-		return false
-	}
-	var p rules.Preflight
-	for name := range r.Header {
-		p.See(name)
-	}
-	return p.Is()
-}
-
-// asMap returns a copy of the fields to forward.
-func (h *headers) asMap() http.Header {
-	all := make(http.Header, len(h.lines))
-	for _, l := range h.lines {
-		name, value, _ := strings.Cut(string(l), ":")
-		all.Add(name, strings.Trim(value, " \t"))
-	}
-	return all
-}
-
-// changeRequest changes the header of an HTTP/1 request.
-func (a *admission) changeRequest(h *headers) {
+// changeRequest changes the header of a request.
+func (a *admission) changeRequest(f fieldSet) {
 	if a != nil {
-		h.replace(a.rule.Copies, a.request)
+		replaceFields(f, a.rule.Copies, a.request)
 	}
 }
 
-// changeResponse changes the header of a task's HTTP/1 response.
-func (a *admission) changeResponse(h *headers) {
+// changeResponse changes the header of a response.
+func (a *admission) changeResponse(f fieldSet) {
 	if a != nil {
-		h.replace(a.rule.ReplacesCors, a.response)
-	}
-}
-
-// changeRequest2 changes the header of an HTTP/2 request.
-func (a *admission) changeRequest2(h http.Header) {
-	if a != nil {
-		replaceFields(h, a.rule.Copies, a.request)
-	}
-}
-
-// changeResponse2 changes the header of an HTTP/2 response.
-func (a *admission) changeResponse2(h http.Header) {
-	if a != nil {
-		replaceFields(h, a.rule.ReplacesCors, a.response)
+		replaceFields(f, a.rule.ReplacesCors, a.response)
 	}
 }
 
@@ -117,24 +66,5 @@ func (a *admission) changeResponse2(h http.Header) {
 func (a *admission) changeReply(r *reply) {
 	if a != nil {
 		r.fields = append(r.fields, a.response...)
-	}
-}
-
-func (h *headers) replace(removed func(name string) bool, lines []string) {
-	h.drop(func(name []byte) bool { return removed(string(name)) })
-	for _, l := range lines {
-		h.lines = append(h.lines, []byte(l))
-	}
-}
-
-func replaceFields(h http.Header, removed func(name string) bool, lines []string) {
-	for name := range h {
-		if removed(name) {
-			delete(h, name)
-		}
-	}
-	for _, l := range lines {
-		name, value, _ := strings.Cut(l, ": ")
-		h.Add(name, value)
 	}
 }

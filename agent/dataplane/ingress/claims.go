@@ -38,8 +38,8 @@ func (p *proxies) dropClaims(address string, h *headers) {
 	}
 }
 
-// dropClaims2 is dropClaims for HTTP/2.
-func (p *proxies) dropClaims2(address string, h http.Header) {
+// dropClaimsHTTP2 is dropClaims for HTTP/2.
+func (p *proxies) dropClaimsHTTP2(address string, h http.Header) {
 	for name := range h {
 		if isClaim([]byte(name)) && !p.trusts(address) {
 			delete(h, name)

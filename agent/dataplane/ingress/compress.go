@@ -11,26 +11,6 @@ import (
 
 // This file decides, for HTTP/1 and HTTP/2 alike, which responses are compressed, and changes their header fields.
 
-// fieldSet is the header fields of a request or a response. http.Header is one.
-type fieldSet interface {
-	Values(name string) []string
-	Add(name, value string)
-	Del(name string)
-}
-
-// joined returns the values of all fields with a name as one list.
-func joined(f fieldSet, name string) string { return strings.Join(f.Values(name), ",") }
-
-// hasElement reports whether the fields with a name list an element, in any case.
-func hasElement(f fieldSet, name, element string) bool {
-	for e := range strings.SplitSeq(joined(f, name), ",") {
-		if strings.EqualFold(strings.TrimSpace(e), element) {
-			return true
-		}
-	}
-	return false
-}
-
 // negotiation is what a request to a route with compression accepts.
 type negotiation struct {
 	*api.Compression

@@ -1,37 +1,21 @@
 package ingress
 
 import (
-	"bytes"
 	"net/http"
 	"strconv"
 )
-
-// lineFields is the fieldSet of an HTTP/1 message.
-type lineFields struct{ *headers }
-
-func (f lineFields) Values(name string) (all []string) {
-	for _, l := range f.lines {
-		if len(l) > len(name) && l[len(name)] == ':' && is(l[:len(name)], name) {
-			all = append(all, string(bytes.Trim(l[len(name)+1:], " \t")))
-		}
-	}
-	return all
-}
-
-func (f lineFields) Add(name, value string) { f.forward([]byte(name + ": " + value)) }
-func (f lineFields) Del(name string)        { f.drop(func(n []byte) bool { return is(n, name) }) }
 
 // negotiate notes which encodings the client accepts. An HTTP/1.0 client gets none: without chunks, it couldn't tell
 // that a body was cut short.
 func (x *exchange) negotiate() {
 	q := &x.request
-	x.encodings = negotiate(x.rule.Compress, lineFields{&q.headers}, !q.old && string(q.method) != http.MethodHead)
+	x.encodings = negotiate(x.rule.Compress, &q.headers, !q.old && string(q.method) != http.MethodHead)
 }
 
 // chooseEncoder decides whether the response is compressed, and changes its head accordingly.
 func (x *exchange) chooseEncoder() {
 	r := &x.response
-	if r.encoder = x.encodings.apply(r.status, lineFields{&r.headers}); r.encoder != nil {
+	if r.encoder = x.encodings.apply(r.status, &r.headers); r.encoder != nil {
 		r.drop(isFraming)
 		r.forward([]byte("Transfer-Encoding: chunked"))
 	}

@@ -148,7 +148,7 @@ func (x *exchange) heads(u *upstream) *failure {
 			continue
 		}
 		x.record.answers(r.status, u.task)
-		x.stick(u.task)
+		x.to.stick(x, &r.headers, u.task, x.from.scheme)
 		if x.reports() {
 			r.lines = append(r.lines, []byte(outcomeField+": task "+u.task))
 		}

@@ -72,7 +72,7 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 		b.release(target)
 		var failed *failure
 		if !errors.As(err, &failed) {
-			if turned && errors.Is(err, errOnly1) {
+			if turned && errors.Is(err, errOnlyHTTP1) {
 				b.unturn() // it will be forwarded again, by HTTP/1
 			}
 			return nil, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -57,7 +58,7 @@ func newHTTP2(f *frontend, l net.Listener, old *translator) *http2 {
 			if to := routeOf(r.Request.Context()); to.rule != nil {
 				to.late.close()
 				to.rule.Responses().Change(r.Header)
-				to.admission.changeResponse2(r.Header) // last, so that no header makes a session's cookie public
+				to.admission.changeResponse(r.Header) // last, so that no header makes a session's cookie public
 			}
 			if r.StatusCode == http.StatusNotModified {
 				r.Header.Del("Content-Length") // Go's client would expect a body
@@ -86,7 +87,7 @@ func newHTTP2(f *frontend, l net.Listener, old *translator) *http2 {
 				if name, value, ok := strings.Cut(string(to.rule.Certificate(peerOf(r.In.Context()))), ": "); ok {
 					r.Out.Header.Set(name, value)
 				}
-				to.admission.changeRequest2(r.Out.Header)
+				to.admission.changeRequest(r.Out.Header)
 				to.rule.Requests().Change(r.Out.Header)
 			}
 		},
@@ -126,26 +127,27 @@ func (two *http2) routed(h http.Handler) http.Handler {
 		if two.front.retired.Load() {
 			w.Header().Set("Connection", "close") // makes net/http send GOAWAY
 		}
-		if refused := checkTarget2(r); refused != nil {
+		if refused := checkTargetHTTP2(r); refused != nil {
 			refused.write(w, r, nil)
 			return
 		}
 		address, _, _ := net.SplitHostPort(r.RemoteAddr)
-		two.front.proxies.dropClaims2(address, r.Header)
+		two.front.proxies.dropClaimsHTTP2(address, r.Header)
 		from := two.front.proxies.client(address, two.front.scheme(),
 			[]byte(strings.Join(r.Header["X-Forwarded-For"], ",")), []byte(lastValue(r.Header["X-Forwarded-Proto"])))
 		asked := &rules.Request{
 			Host: []byte(r.Host), Target: []byte(r.RequestURI),
 			Authorization: []byte(r.Header.Get("Authorization")), Body: max(0, r.ContentLength),
-			Peer: peerOf(r.Context()), Preflight: isPreflight2(r),
+			Peer:      peerOf(r.Context()),
+			Preflight: r.Method == http.MethodOptions && r.ContentLength == 0 && rules.IsPreflight(maps.Keys(r.Header)),
 		}
 		to, refused := two.front.route(from, asked, func() string { return r.Header.Get("Traceparent") })
 		if to.needsAdmission() { // the context ends if the client leaves
 			refused = two.front.admit(r.Context(), &to, refused, asked, r.Method, r.Header, neverGone)
 		}
 		if to.record != nil {
-			w = to.record.asked2(w, r)
-			defer to.record.end2(r)
+			w = to.record.beginHTTP2(w, r)
+			defer to.record.endHTTP2(r)
 		}
 		target := r.RequestURI
 		if refused == nil && to.rule != nil {
@@ -163,7 +165,7 @@ func (two *http2) routed(h http.Handler) http.Handler {
 		}
 		if refused != nil {
 			to.record.fails(refused)
-			to.admission.changeResponse2(w.Header())
+			to.admission.changeResponse(w.Header())
 			refused.write(w, r, to.rule)
 			return
 		}
@@ -201,9 +203,9 @@ func (two *http2) routed(h http.Handler) http.Handler {
 	})
 }
 
-// checkTarget2 refuses what HTTP/1 would. net/http accepts a path in :authority, which a task would take for the start
-// of the request's path, while rules only see :path.
-func checkTarget2(r *http.Request) *refusal {
+// checkTargetHTTP2 refuses what HTTP/1 would. net/http accepts a path in :authority, which a task would take for the
+// start of the request's path, while rules only see :path.
+func checkTargetHTTP2(r *http.Request) *refusal {
 	target := r.RequestURI
 	switch {
 	case r.Host == "" || !only(&hostname, []byte(r.Host)):
@@ -251,7 +253,7 @@ func (two *http2) RoundTrip(r *http.Request) (*http.Response, error) {
 	c := &call{http2: two, request: r, to: to.to, late: to.late, lateAfter: to.lateAfter}
 	target, err := c.to.forward(r.Context(), c)
 	rec := to.record
-	if errors.Is(err, errOnly1) {
+	if errors.Is(err, errOnlyHTTP1) {
 		a, err := two.old.RoundTrip(at(r, r.Context(), c.to.name))
 		if err == nil {
 			err = failureIn(a)
@@ -266,7 +268,7 @@ func (two *http2) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	rec.answeredBy(target.TaskId)
-	c.stick(target.TaskId)
+	c.to.stick(c, c.response.Header, target.TaskId, to.from.scheme)
 	c.response.Body = &answered{ReadCloser: c.response.Body, call: c, target: target}
 	return c.response, nil
 }
@@ -298,7 +300,7 @@ func (c *call) send(_ context.Context, target *api.Target) (int, error) {
 	}
 	c.late.begin(c.lateAfter)
 	status, err := c.ask(target)
-	if err != nil && !errors.Is(err, errOnly1) {
+	if err != nil && !errors.Is(err, errOnlyHTTP1) {
 		c.late.end() // the request may be held again
 	}
 	return status, err
@@ -311,8 +313,8 @@ func (c *call) ask(target *api.Target) (int, error) {
 		if c.to.timeout.Load() == 0 { // otherwise the rule's own limit applies
 			transport = &c.tasks
 		}
-		if is, err := c.to.speaks2(r.Context(), target); err != nil || !is {
-			return 0, cmp.Or(err, errOnly1)
+		if is, err := c.to.supportsHTTP2(r.Context(), target); err != nil || !is {
+			return 0, cmp.Or(err, errOnlyHTTP1)
 		}
 	}
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), targetKey{}, target))
@@ -402,7 +404,7 @@ func refuse(w http.ResponseWriter, r *http.Request, err error) {
 		err = errBodySize
 	}
 	routeOf(r.Context()).record.fails(err)
-	routeOf(r.Context()).admission.changeResponse2(w.Header())
+	routeOf(r.Context()).admission.changeResponse(w.Header())
 	if !isGRPC(r) {
 		replyTo(err, routeOf(r.Context()).rule, true).write(w)
 		return

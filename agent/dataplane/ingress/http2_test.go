@@ -27,7 +27,7 @@ func over2(t testing.TB) *http.Client {
 // HTTP/2 requests reach the task as unchanged as those of HTTP/1, whichever protocol the task
 // speaks.
 func TestHTTP2PassesTheSame(t *testing.T) {
-	for _, speaks2 := range []bool{true, false} {
+	for _, supportsHTTP2 := range []bool{true, false} {
 		p, at := start(t), free(t)
 		var got *http.Request
 		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -38,8 +38,8 @@ func TestHTTP2PassesTheSame(t *testing.T) {
 			w.Header().Set("X-T", "v")
 		}))
 		s.Config.Protocols = new(http.Protocols)
-		s.Config.Protocols.SetHTTP1(!speaks2)
-		s.Config.Protocols.SetUnencryptedHTTP2(speaks2)
+		s.Config.Protocols.SetHTTP1(!supportsHTTP2)
+		s.Config.Protocols.SetUnencryptedHTTP2(supportsHTTP2)
 		s.Start()
 		defer s.Close()
 		dialable(t, p, onHTTP(at, to(s.Listener.Addr().String())...))
@@ -61,7 +61,7 @@ func TestHTTP2PassesTheSame(t *testing.T) {
 			t.Errorf("the client got %q", text)
 		}
 		h := got.Header
-		if (got.ProtoMajor == 2) != speaks2 || got.RequestURI != target || got.Host != at ||
+		if (got.ProtoMajor == 2) != supportsHTTP2 || got.RequestURI != target || got.Host != at ||
 			got.Trailer.Get("Sum") != "1" || h.Get("A") != "b" ||
 			strings.Join(h["X-Forwarded-For"], " ") != "127.0.0.1" ||
 			len(h["X_forwarded_for"])+len(h["Content_length"]) > 0 {

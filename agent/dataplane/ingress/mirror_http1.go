@@ -7,8 +7,8 @@ import (
 	"net/http"
 )
 
-// request1 is the copy of a request as a task gets it by HTTP/1.
-type request1 struct {
+// copyHTTP1 is the copy of a request as a task gets it by HTTP/1.
+type copyHTTP1 struct {
 	head   []byte // including its empty line
 	toHead bool   // the method is HEAD
 	safe   bool   // it may be sent twice
@@ -27,14 +27,14 @@ func (x *exchange) duplicate(size int) *duplicate {
 	if b := x.request.body; b.ends == byLength && !d.fits(b.length) {
 		return nil
 	}
-	w := &request1{toHead: string(x.request.method) == http.MethodHead, safe: x.request.safe()}
+	w := &copyHTTP1{toHead: string(x.request.method) == http.MethodHead, safe: x.request.safe()}
 	w.head = append(append([]byte(nil), x.out[:size-len(crlf)]...), copyMark+": true\r\n\r\n"...)
 	d.ask = w.ask
 	return d
 }
 
 // ask sends the copy, and returns the status of the response and how to read the rest.
-func (w *request1) ask(ctx context.Context, d *duplicate) (status int, rest func() error, err error) {
+func (w *copyHTTP1) ask(ctx context.Context, d *duplicate) (status int, rest func() error, err error) {
 	secure := d.to.secure.Load()
 	u := d.kept.take(portOf(d.target, secure), w.safe)
 	kept := u != nil
@@ -64,7 +64,7 @@ func (w *request1) ask(ctx context.Context, d *duplicate) (status int, rest func
 }
 
 // response reads heads up to that of the final response.
-func (w *request1) response(u *upstream) (*response, *failure) {
+func (w *copyHTTP1) response(u *upstream) (*response, *failure) {
 	for {
 		b, failed := u.peekHead(func() {})
 		if failed != nil {

@@ -63,12 +63,14 @@ func (two *http2) askCopy(ctx context.Context, d *duplicate, r *http.Request) (i
 	transport := &two.grpc
 	if !isGRPC(r) {
 		transport = &two.tasks
-		is, err := d.to.speaks2(ctx, d.target)
+		is, err := d.to.supportsHTTP2(ctx, d.target)
 		if err != nil {
 			return 0, nil, err
 		}
 		if !is {
-			w := &request1{head: head1(r, len(d.body)), toHead: r.Method == http.MethodHead, safe: len(d.body) == 0}
+			w := &copyHTTP1{
+				head: headAsHTTP1(r, len(d.body)), toHead: r.Method == http.MethodHead, safe: len(d.body) == 0,
+			}
 			return w.ask(ctx, d)
 		}
 	}
@@ -89,8 +91,8 @@ func (two *http2) askCopy(ctx context.Context, d *duplicate, r *http.Request) (i
 	}, nil
 }
 
-// head1 returns the head of a request by HTTP/1, whose body has this size.
-func head1(r *http.Request, size int) []byte {
+// headAsHTTP1 returns the head of a request by HTTP/1, whose body has this size.
+func headAsHTTP1(r *http.Request, size int) []byte {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, "%s %s HTTP/1.1\r\nHost: %s\r\n", r.Method, r.RequestURI, r.Host)
 	_ = r.Header.Write(&out) // a Buffer never fails

@@ -23,8 +23,8 @@ var greeting = append(bytes.Clone(preface), "SM\r\n\r\n\x00\x00\x00\x04\x00\x00\
 
 const settingsFrame = 4
 
-// speaks2 reports whether a task speaks HTTP/2.
-func (b *backend) speaks2(ctx context.Context, target *api.Target) (bool, error) {
+// supportsHTTP2 reports whether a task speaks HTTP/2.
+func (b *backend) supportsHTTP2(ctx context.Context, target *api.Target) (bool, error) {
 	p, secure := &b.protocols, b.secure.Load()
 	if secure != nil {
 		p = &secure.protocols
@@ -41,7 +41,7 @@ func (b *backend) speaks2(ctx context.Context, target *api.Target) (bool, error)
 	}
 	defer c.Close()
 	if secure != nil {
-		if is, err = secure.offers2(ctx, c); err != nil {
+		if is, err = secure.offersHTTP2(ctx, c); err != nil {
 			return false, unreachable(target, err)
 		}
 		b.remember(p, target.TaskId, is)

@@ -55,8 +55,8 @@ func (f *frontend) record(r route, traceparent func() string) *record {
 	}}
 }
 
-// asked records an HTTP/1 request as the client has sent it, and makes its span the parent of the task's.
-func (r *record) asked(q *request) {
+// beginHTTP1 records an HTTP/1 request as the client has sent it.
+func (r *record) beginHTTP1(q *request) {
 	if r == nil {
 		return
 	}
@@ -64,11 +64,15 @@ func (r *record) asked(q *request) {
 	if q.old {
 		r.Protocol = "HTTP/1.0"
 	}
-	r.UserAgent, r.Referer = string(q.value("user-agent")), string(q.value("referer"))
-	r.RequestID = string(q.value("x-request-id"))
+	r.begin(&q.headers)
+}
+
+// begin records the header fields of a request, and makes its span the parent of the task's.
+func (r *record) begin(f fieldSet) {
+	r.UserAgent, r.Referer, r.RequestID = f.Get("User-Agent"), f.Get("Referer"), f.Get("X-Request-Id")
 	if r.span != nil {
-		q.drop(func(name []byte) bool { return is(name, "traceparent") })
-		q.forward([]byte("traceparent: " + r.span.Traceparent()))
+		f.Del("Traceparent")
+		f.Add("traceparent", r.span.Traceparent())
 	}
 }
 

@@ -7,25 +7,20 @@ import (
 	"strings"
 )
 
-// asked2 records an HTTP/2 request as the client has sent it, and returns what counts its response. end2 must follow.
-func (r *record) asked2(w http.ResponseWriter, q *http.Request) http.ResponseWriter {
-	if r == nil {
-		return w
-	}
+// beginHTTP2 records an HTTP/2 request as the client has sent it, and returns what counts its response. endHTTP2 must
+// follow.
+func (r *record) beginHTTP2(w http.ResponseWriter, q *http.Request) http.ResponseWriter {
 	r.Method, r.Host, r.URI, r.Protocol = q.Method, q.Host, q.RequestURI, "HTTP/2"
-	r.UserAgent, r.Referer, r.RequestID = q.UserAgent(), q.Referer(), q.Header.Get("X-Request-Id")
-	if r.span != nil {
-		q.Header.Set("Traceparent", r.span.Traceparent())
-	}
+	r.begin(q.Header)
 	if q.Body != http.NoBody {
 		q.Body = &countedBody{q.Body, &r.received}
 	}
 	return &countedResponse{ResponseWriter: w, record: r, request: q}
 }
 
-// end2 adds the request to the log.
-func (r *record) end2(q *http.Request) {
-	if r != nil && q.Context().Err() != nil {
+// endHTTP2 adds the request to the log.
+func (r *record) endHTTP2(q *http.Request) {
+	if q.Context().Err() != nil {
 		r.failure = errGone
 	}
 	r.end()

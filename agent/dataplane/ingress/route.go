@@ -112,14 +112,16 @@ func (x *exchange) choose(ctx context.Context) *refusal {
 	from := x.front.proxies.client(x.address, x.front.scheme(), q.forwardedFor, q.forwardedProto)
 	asked := &rules.Request{
 		Host: q.authority, Target: q.target, Authorization: q.value("authorization"), Peer: peer,
-		Body: q.body.length, Preflight: q.isPreflight(),
+		Body: q.body.length,
+		Preflight: string(q.method) == http.MethodOptions && q.body.empty() && !q.upgrades &&
+			rules.IsPreflight(q.names),
 	}
-	to, refused := x.front.route(from, asked, func() string { return string(q.value("traceparent")) })
+	to, refused := x.front.route(from, asked, func() string { return q.Get("traceparent") })
 	if to.needsAdmission() {
 		refused = x.front.admit(ctx, &to, refused, asked, string(q.method), q.asMap(), x.gone)
 	}
 	x.route = to
-	x.record.asked(q)
+	x.record.beginHTTP1(q)
 	if x.whole {
 		x.record.fromClient().add(int(q.body.length))
 	}
@@ -144,23 +146,6 @@ func (x *exchange) choose(ctx context.Context) *refusal {
 	}
 	q.change(x.rule.Requests())
 	return nil
-}
-
-// value returns the value of the first field of that name, which must be in lower case, or nil.
-func (h *headers) value(name string) []byte {
-	for _, l := range h.lines {
-		if n, value, _ := bytes.Cut(l, colon); is(n, name) {
-			return bytes.Trim(value, " \t")
-		}
-	}
-	return nil
-}
-
-// forward adds a field, unless it is nil.
-func (h *headers) forward(line []byte) {
-	if line != nil {
-		h.lines = append(h.lines, line)
-	}
 }
 
 // change sets and removes fields.

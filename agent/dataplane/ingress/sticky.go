@@ -1,7 +1,6 @@
 package ingress
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
@@ -73,16 +72,8 @@ type cookied interface {
 	cookies() []string
 }
 
-func (c *call) cookies() []string { return c.request.Header["Cookie"] }
-
-func (x *exchange) cookies() (all []string) {
-	for _, l := range x.request.lines {
-		if name, value, _ := bytes.Cut(l, colon); is(name, "cookie") {
-			all = append(all, string(value))
-		}
-	}
-	return all
-}
+func (c *call) cookies() []string     { return c.request.Header["Cookie"] }
+func (x *exchange) cookies() []string { return x.request.Values("Cookie") }
 
 // preference returns what a request's cookies ask for. Of several with the name, one for a task in rotation counts.
 func (a *affinity) preference(request any) (p preference) {
@@ -158,21 +149,12 @@ func (b *backend) hasShare(t *api.Target) bool {
 	return !b.steered || t.Fresh && b.newPercent > 0 || !t.Fresh && b.newPercent < 100
 }
 
-// stick adds the cookie for the task that responds, if the client needs it. The translator's requests get theirs here,
-// as only this side knows their task.
-func (x *exchange) stick(task string) {
-	if a := x.to.affinity.Load(); a != nil {
-		if cookie := a.setCookie(x, task, x.from.scheme); cookie != "" {
-			x.response.forward([]byte("Set-Cookie: " + cookie))
-		}
-	}
-}
-
-// stick adds the cookie for the task that responds, if the client needs it.
-func (c *call) stick(task string) {
-	if a := c.to.affinity.Load(); a != nil {
-		if cookie := a.setCookie(c, task, routeOf(c.request.Context()).from.scheme); cookie != "" {
-			c.response.Header.Add("Set-Cookie", cookie)
+// stick adds the cookie for the task that responds, if the client needs it. The translator's requests get theirs from
+// the HTTP/1 side, as only that knows their task.
+func (b *backend) stick(request cookied, response fieldSet, task, scheme string) {
+	if a := b.affinity.Load(); a != nil {
+		if cookie := a.setCookie(request, task, scheme); cookie != "" {
+			response.Add("Set-Cookie", cookie)
 		}
 	}
 }

@@ -173,8 +173,8 @@ func (c *taskConn) CloseWrite() error {
 	return err
 }
 
-// offers2 reports whether a task chooses HTTP/2 in the handshake (RFC 9113, section 3.2).
-func (s *taskTLS) offers2(ctx context.Context, c net.Conn) (bool, error) {
+// offersHTTP2 reports whether a task chooses HTTP/2 in the handshake (RFC 9113, section 3.2).
+func (s *taskTLS) offersHTTP2(ctx context.Context, c net.Conn) (bool, error) {
 	secure, err := s.handshake(ctx, c, "h2", "http/1.1")
 	return err == nil && secure.ConnectionState().NegotiatedProtocol == "h2", err
 }

@@ -14,8 +14,8 @@ import (
 // and then, through a socket pair, served like any other HTTP/1 request. So only one
 // implementation speaks HTTP/1 to tasks.
 
-// errOnly1 means that a task only speaks HTTP/1.
-var errOnly1 = errors.New("the task speaks HTTP/1 only")
+// errOnlyHTTP1 means that a task only speaks HTTP/1.
+var errOnlyHTTP1 = errors.New("the task speaks HTTP/1 only")
 
 // translator forwards requests to HTTP/1 tasks.
 type translator struct {

@@ -13,7 +13,7 @@ type Request struct {
 	Authorization []byte
 	Peer          *Peer // nil: the connection didn't ask for a certificate
 	Body          int64 // bytes; 0 if that isn't known yet
-	Preflight     bool  // of CORS; see Preflight
+	Preflight     bool  // of CORS; see IsPreflight
 }
 
 // Answer is the response to a request that tasks don't get.

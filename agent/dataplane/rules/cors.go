@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"iter"
 	"net/http"
 	"slices"
 	"strconv"
@@ -9,22 +10,22 @@ import (
 
 // The CORS protocol is that of the Fetch standard: https://fetch.spec.whatwg.org/#http-cors-protocol.
 
-// Preflight finds out from the names of its header fields whether an OPTIONS request without a body is a browser's
+// IsPreflight reports from the names of its header fields whether an OPTIONS request without a body is a browser's
 // preflight request. Those skip authentication, so nothing counts as one that a task may take for something else.
-type Preflight struct{ origin, method, other bool }
-
-// See takes the name of one field.
-func (p *Preflight) See(name string) {
-	p.origin = p.origin || strings.EqualFold(name, "origin")
-	p.method = p.method || strings.EqualFold(name, "access-control-request-method")
-	p.other = p.other || isAmong(name, notInPreflights)
+func IsPreflight(names iter.Seq[string]) bool {
+	var hasOrigin, hasMethod bool
+	for name := range names {
+		if isAmong(name, notInPreflights) {
+			return false
+		}
+		hasOrigin = hasOrigin || strings.EqualFold(name, "origin")
+		hasMethod = hasMethod || strings.EqualFold(name, "access-control-request-method")
+	}
+	return hasOrigin && hasMethod
 }
 
 // notInPreflights are fields that browsers never send there: a user name that nobody has checked, or another method.
 var notInPreflights = []string{"authorization", "x-http-method-override", "x-http-method", "x-method-override"}
-
-// Is reports whether the request is a preflight request.
-func (p *Preflight) Is() bool { return p.origin && p.method && !p.other }
 
 // Exempts reports whether a request needs neither a password nor the consent of an authentication service.
 func (r *Rule) Exempts(q *Request) bool { return q.Preflight && r.Cors != nil }
