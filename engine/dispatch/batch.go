@@ -103,6 +103,7 @@ func (b *batch) run(ctx context.Context, store loop.Store) {
 			b.mu.Unlock()
 		}
 		for node, f := range facts {
+			f = completeFacts(store.View().Node(node), f)
 			_, _ = store.Propose(ctx, &api.Command{ // if it fails, the next Hello repeats the facts
 				Time: timestamppb.Now(),
 				Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: node, Facts: f}},

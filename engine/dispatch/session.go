@@ -140,12 +140,14 @@ func (d *Dispatcher) greet(node string, n int) {
 
 // markUp marks the node up and stores its facts, if that is new.
 func (d *Dispatcher) markUp(ctx context.Context, h *api.Hello) error {
-	if n := d.Store.View().Node(h.NodeId); n != nil && n.Status == api.NodeUp && proto.Equal(n.Facts, h.Facts) {
+	n := d.Store.View().Node(h.NodeId)
+	facts := completeFacts(n, h.Facts)
+	if n != nil && n.Status == api.NodeUp && proto.Equal(n.Facts, facts) {
 		return nil
 	}
 	_, err := d.Store.Propose(ctx, &api.Command{
 		Time: timestamppb.Now(),
-		Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: h.NodeId, Status: "up", Facts: h.Facts}},
+		Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: h.NodeId, Status: "up", Facts: facts}},
 	})
 	return err
 }

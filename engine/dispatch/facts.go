@@ -1,0 +1,23 @@
+package dispatch
+
+import (
+	"cmp"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+)
+
+// completeFacts returns the facts to store when a node's agent has reported some.
+//
+// An agent that starts while Docker is slow connects without its runtimes, and reports them a few seconds later. Until
+// then, the node keeps the programs that it had. Otherwise the scheduler would conclude that it has no Docker, and a
+// deploy right after a restart would be refused.
+func completeFacts(n *api.Node, reported *api.NodeFacts) *api.NodeFacts {
+	if reported == nil || len(reported.Runtimes) > 0 {
+		return reported
+	}
+	f := proto.CloneOf(reported)
+	f.Runtimes, f.Restic = n.GetFacts().GetRuntimes(), cmp.Or(f.Restic, n.GetFacts().GetRestic())
+	return f
+}
