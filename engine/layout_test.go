@@ -55,6 +55,7 @@ var may = map[string][]string{
 	"engine/api/apiconnect":   {"engine/api"},
 	"engine/api/layerchunk":   {"engine/api"},
 	"engine/api/logcursor":    {"engine/api"},
+	"engine/api/volumeop":     {"engine/api"},
 	"engine/api/volumeorders": {"engine/api"},
 	"engine/api/packed":       {"engine/api"},
 	"engine/api/resume":       {"engine/api"},
@@ -395,6 +396,7 @@ var banned = []struct {
 // pure lists packages, or files, whose functions only depend on their arguments.
 var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/api/volumeorders":      nil,
+	"engine/api/volumeop":          nil,
 	"engine/spec":                  nil,
 	"engine/state":                 {"sync"}, // guards the pointer to the rows, and an index of them
 	"engine/state/phrase":          {"sync"}, // caches where messages have phrases
@@ -570,6 +572,9 @@ func arrows(t *testing.T, f file) {
 			t.Errorf("%s imports %s, which is for tests", f.name, to)
 		}
 		if to == "engine/state/phrase" && slices.Contains(allowed, "engine/state") { // rows can't be read without it
+			continue
+		}
+		if to == "engine/api/volumeop" && slices.Contains(allowed, "engine/api") { // it explains a message
 			continue
 		}
 		top, _, _ := strings.Cut(to, "/")

@@ -9,6 +9,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/api/volumeorders"
 )
 
@@ -96,7 +97,7 @@ func (k *Keeper) create(ctx context.Context, row *api.Volume) (created bool, err
 	orders, _ := k.Orders()
 	if nil == k.rows(orders).First(func(now *api.Volume) bool {
 		return now.Key() == row.Key() && now.Busy() && now.Operation.Id == op.GetId() && op.Target == k.cfg.NodeID &&
-			!now.Operation.Committed() && op.Kind != api.OperationBackup
+			!now.Operation.Committed() && !volumeop.Of(op).KeepsData
 	}) {
 		return false, errors.New("its operation has ended")
 	}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/volume/operation"
 )
@@ -81,7 +82,7 @@ func RestoreUnlisted(
 // inProgress returns the operation that does what a request asks for already, or nil. So the same command follows it.
 func inProgress(v state.View, r *api.RestoreVolumeRequest, c choice) *operation.Started {
 	op := c.row.GetOperation()
-	if !c.row.Busy() || !state.Restores(op) || (op.Kind == api.OperationRecover) != r.Recover ||
+	if !c.row.Busy() || !volumeop.Of(op).Restores || (op.Kind == api.OperationRecover) != r.Recover ||
 		cmp.Or(c.node.GetId(), op.Target) != op.Target || op.RunSubject != r.Volume ||
 		(r.Backup != "" || r.At != nil) && !op.TakenAt.AsTime().Equal(c.backup.TakenAt.AsTime()) {
 		return nil

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
@@ -276,7 +277,7 @@ func (s *Server) WatchVolumeOperation(
 
 // progressOf returns what the target of an operation is copying, or nil if it doesn't answer in time.
 func (s *Server) progressOf(ctx context.Context, op *api.VolumeOperation) []*api.VolumeWork {
-	if !slices.Contains([]string{api.VolumeCheck, api.VolumeCopy, api.VolumeReceive, api.VolumeLastPass}, op.Step) {
+	if !volumeop.Steps[op.Step].HasWork {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*progressEvery)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume"
@@ -25,9 +26,10 @@ func notesOf(v state.View, rows []*api.Volume) volumeNotes {
 		if d := volume.Diagnose(v, row); d.Problem != "" && !row.InTrash() {
 			note = d.Problem + ": " + d.Advice
 		} else if op := row.Operation; row.Busy() && !op.Committed() {
-			note = fmt.Sprintf("the %s of volume %q is in progress", state.Noun(op), row.Id)
+			note = fmt.Sprintf("the %s of volume %q is in progress", volumeop.Of(op).Noun, row.Id)
 			if op.Wait != nil {
-				note = fmt.Sprintf("the %s of volume %q is waiting: %s", state.Noun(op), row.Id, phrase.Reason(op.Wait))
+				note = fmt.Sprintf("the %s of volume %q is waiting: %s",
+					volumeop.Of(op).Noun, row.Id, phrase.Reason(op.Wait))
 			}
 		}
 		for _, slot := range row.Slots {

@@ -3,12 +3,12 @@ package simulate
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 )
 
 // Data is how large a volume is, and how fast it changes.
@@ -38,7 +38,7 @@ func (a *agent) work(w *World) {
 	k.jobs = nil
 	for _, row := range k.orders.GetVolumes() {
 		op := row.Operation
-		if !row.Busy() || op.Target != a.node || op.Run != "" || !slices.Contains(stepsWithWork, op.Step) {
+		if !row.Busy() || op.Target != a.node || op.Run != "" || !volumeop.Steps[op.Step].HasWork {
 			continue
 		}
 		j := old[row.Key()]
@@ -54,8 +54,6 @@ func (a *agent) work(w *World) {
 		set(&k.jobs, row.Key(), j)
 	}
 }
-
-var stepsWithWork = []string{api.VolumeCheck, api.VolumeCopy, api.VolumeReceive, api.VolumeLastPass}
 
 // begin reads the source, and works out how long the job takes.
 func (a *agent) begin(w *World, row *api.Volume) *job {
@@ -73,7 +71,7 @@ func (a *agent) begin(w *World, row *api.Volume) *job {
 	}
 	into.filledBy = op.Id
 	var from *Copy
-	if op.Kind == api.OperationMove {
+	if volumeop.Of(op).Transfers {
 		if from, work.Error = w.source(row); from == nil {
 			return j
 		}
@@ -117,7 +115,7 @@ func (a *agent) end(w *World, row *api.Volume, j *job) {
 	if work.Error != "" || op.Step == api.VolumeCheck {
 		return
 	}
-	if op.Kind == api.OperationMove {
+	if volumeop.Of(op).Transfers {
 		if _, work.Error = w.source(row); work.Error != "" {
 			return
 		}
@@ -132,7 +130,7 @@ func (a *agent) end(w *World, row *api.Volume, j *job) {
 		return
 	}
 	w.erasing(into)
-	if into.Writes = j.content; op.Kind == api.OperationImport {
+	if into.Writes = j.content; op.Step == api.VolumeReceive {
 		w.write(into, "import")
 	}
 	into.copiedAt, work.Mark = j.begun, into.mark

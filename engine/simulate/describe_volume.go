@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -56,7 +57,7 @@ func operationText(v state.View, before, after *api.VolumeOperation) string {
 		return ""
 	}
 	text := after.Kind
-	if after.Kind == api.OperationMove {
+	if volumeop.Of(after).Transfers {
 		text += " to " + cmp.Or(v.Node(after.Target).GetName(), after.Target)
 	}
 	switch same := before.GetId() == after.Id; {

@@ -4,34 +4,9 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state/phrase"
 )
-
-// What differs between the kinds of operations on volumes.
-
-// Restores reports whether an operation, which may be nil, fills its rows from backups.
-func Restores(op *api.VolumeOperation) bool {
-	return op.GetKind() == api.OperationRestore || op.GetKind() == api.OperationRecover
-}
-
-// Noun returns what sentences call an operation.
-func Noun(op *api.VolumeOperation) string {
-	if op.GetKind() == api.OperationRecover {
-		return "recovery"
-	}
-	return op.GetKind()
-}
-
-// CancelCommand returns the command that cancels a row's operation.
-func CancelCommand(row *api.Volume) string {
-	switch op := row.Operation; {
-	case op.GetKind() == api.OperationBackup:
-		return "orch backup cancel " + row.Id
-	case Restores(op):
-		return "orch volume " + op.Kind + " " + row.Id + " --cancel"
-	}
-	return "orch volume move " + row.Id + " --cancel"
-}
 
 // IsOrphaned reports whether a row is in the trash because its volume was recovered elsewhere. nil isn't.
 func IsOrphaned(row *api.Volume) bool {
@@ -47,7 +22,7 @@ func (v View) NeedsSuccessor(op *api.VolumeOperation, id string) bool {
 	switch {
 	case svc == nil, svc.Spec.Mode == api.ModeJob:
 		return false
-	case !Restores(op):
+	case !volumeop.Of(op).Restores:
 		return slices.ContainsFunc(tasks, Runs)
 	case !Declared(slot), slot.Version == "", op.StackStopped:
 		return false

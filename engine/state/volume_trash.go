@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state/phrase"
 )
 
@@ -102,7 +103,7 @@ func (w *writer) abandonVolumes(node, name string) error {
 		case row.NodeId != node:
 		case row.Busy():
 			return refuse(InUse, "a %s of volume %q on node %q is in progress: wait for its end, or cancel it with "+
-				"`%s`", Noun(row.Operation), row.Id, name, CancelCommand(row))
+				"`%s`", volumeop.Of(row.Operation).Noun, row.Id, name, volumeop.CancelCommand(row))
 		case !row.InTrash():
 			w.trashVolume(row, phrase.TrashAbandoned)
 		case row.Trash.Until == nil:

@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -57,7 +58,7 @@ func isFormer(h *api.HostVolume) bool {
 // isClaimed reports whether a copy is the incoming generation of an operation in progress.
 func (e *edit) isClaimed(h *api.HostVolume, n *api.Node) bool {
 	return slices.ContainsFunc(e.view.Copies(h.Id), func(c *api.Volume) bool {
-		return c.Busy() && c.Operation.Generation == h.Generation && c.Operation.Kind != api.OperationBackup &&
+		return c.Busy() && c.Operation.Generation == h.Generation && !volumeop.Of(c.Operation).KeepsData &&
 			(c.Operation.Target == n.Id || e.view.Node(c.Operation.Target).GetStatus() != api.NodeUp)
 	})
 }

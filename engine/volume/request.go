@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/internal/spelling"
 )
@@ -131,7 +132,7 @@ func checkIdle(rows ...*api.Volume) error {
 	for _, row := range rows {
 		if row.Busy() {
 			return refuse(state.InUse, "the %s of volume %q on node %q is in progress: wait for its end, or cancel it "+
-				"with `%s`", state.Noun(row.Operation), row.Id, row.NodeName, state.CancelCommand(row))
+				"with `%s`", volumeop.Of(row.Operation).Noun, row.Id, row.NodeName, volumeop.CancelCommand(row))
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -27,10 +28,10 @@ func Restored(v state.View, now time.Time) []*api.Command {
 		op := old.Operation
 		row.Operation = nil
 		if target := v.Node(op.Target); target != nil && !op.Committed() && row.Kind == api.VolumeManaged &&
-			op.Kind != api.OperationBackup {
+			!volumeop.Of(op).KeepsData {
 			incoming := &api.Volume{
 				Id: row.Id, Kind: row.Kind, Runtime: row.Runtime, Generation: op.Generation, Slots: row.Slots,
-				OnRemove: row.OnRemove, Trash: state.NewTrash(phrase.TrashInterrupted(state.Noun(op)), "", now),
+				OnRemove: row.OnRemove, Trash: state.NewTrash(phrase.TrashInterrupted(volumeop.Of(op).Noun), "", now),
 			}
 			incoming.Trash.Until, incoming.Trash.Operation = nil, op.Id
 			e.add(incoming, target)

@@ -13,14 +13,12 @@ import (
 
 	"orch/builtins"
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/simulate"
 )
 
 // moveSteps are the steps of a move, in their order.
-var moveSteps = []string{
-	api.VolumeCheck, api.VolumePrepare, api.VolumeCopy, api.VolumeStop, api.VolumeLastPass, api.VolumeStart,
-	api.VolumeMonitor,
-}
+var moveSteps = volumeop.Kinds[api.OperationMove].Steps
 
 // moves reads what the operator moves and drains after the release.
 func (s *scenario) moves() error {

@@ -13,6 +13,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/drain"
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 )
 
@@ -92,13 +93,13 @@ func (p *clusterStatus) examineVolumes(add func(Finding)) {
 func (p *clusterStatus) examineOperation(v *api.VolumeStatus, add func(Finding)) {
 	volume, op := subject(KindVolume, v.Id), v.Row.Operation
 	switch {
-	case op.Kind == api.OperationBackup: // the state of its backups says what is wrong
+	case volumeop.Of(op).Routine: // the state of its backups says what is wrong
 	case v.Row.Busy() && op.Wait != nil && !op.Committed():
-		add(volume.finding(fmt.Sprintf("its %s is waiting: %s", state.Noun(op), op.Wait.Reason),
-			fmt.Sprintf("`%s` cancels the %s", state.CancelCommand(v.Row), state.Noun(op))).
+		add(volume.finding(fmt.Sprintf("its %s is waiting: %s", volumeop.Of(op).Noun, op.Wait.Reason),
+			fmt.Sprintf("`%s` cancels the %s", volumeop.CancelCommand(v.Row), volumeop.Of(op).Noun)).
 			withRemedy(RemedyCancelOperation))
 	case op.Outcome == api.OutcomeFailed && p.now.Sub(op.EndedAt.AsTime()) < failureNotice:
-		problem := fmt.Sprintf("its %s failed %s ago: %s", state.Noun(op), cli.Ago(op.EndedAt), op.Reason)
+		problem := fmt.Sprintf("its %s failed %s ago: %s", volumeop.Of(op).Noun, cli.Ago(op.EndedAt), op.Reason)
 		if stack := v.Row.Stack(); !op.Committed() {
 			advice, remedy := retryAdvice(v)
 			add(volume.finding(problem, advice).withRemedy(remedy))
@@ -110,17 +111,14 @@ func (p *clusterStatus) examineOperation(v *api.VolumeStatus, add func(Finding))
 
 // retryAdvice returns how to repeat the operation on a volume, which has failed before it changed anything.
 func retryAdvice(v *api.VolumeStatus) (string, Remedy) {
-	switch op := v.Row.Operation; {
-	case op.Kind == api.OperationMove:
-		return fmt.Sprintf("its data is still on %s; `orch volume move %s` tries again", v.Node, v.Id), ""
-	case !state.Restores(op):
-		return "its data is unchanged; `orch volume import " + v.Id + " FILE` tries again", ""
-	case op.RunSubject != v.Id:
+	op, kind := v.Row.Operation, volumeop.Of(v.Row.Operation)
+	switch {
+	case kind.Restores && op.RunSubject != v.Id:
 		return fmt.Sprintf("`orch volume restore %s --as %s` tries again", op.RunSubject, v.Id), ""
-	case op.Kind == api.OperationRecover:
-		return "its data is unchanged; `orch volume recover " + v.Id + "` tries again", RemedyRecoverVolume
+	case kind.Fences:
+		return kind.Retry.Fill(v.Id, v.Node, ""), RemedyRecoverVolume
 	}
-	return "its data is unchanged; `orch volume restore " + v.Id + "` tries again, and replaces that data", ""
+	return kind.Retry.Fill(v.Id, v.Node, ""), ""
 }
 
 func (p *clusterStatus) hasConverged(stack string) bool {

@@ -13,6 +13,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/internal/bytesize"
 )
 
@@ -35,17 +36,13 @@ func RequireVolumeRows(ctx context.Context, client clients.Cluster, what string)
 // VolumeState returns the state of a volume in a word, and the reason for it.
 func VolumeState(v *api.VolumeStatus) (state, why string) {
 	op := v.Row.GetOperation()
-	switch resolves := v.Row.Busy() && op.Run != "" && op.Kind != api.OperationBackup; {
+	switch resolves := v.Row.Busy() && volumeop.Of(op).Restores; {
 	case v.Problem != "" && !resolves:
 		return v.Condition, strings.TrimSuffix(v.Problem+"; "+v.Advice, "; ")
 	case !v.Row.Busy():
 		return v.Condition, ""
 	}
-	doing := map[string]string{
-		api.OperationImport: "importing", api.OperationRestore: "restoring", api.OperationRecover: "recovering",
-		api.OperationBackup: "backing up",
-	}
-	return cmp.Or(doing[op.Kind], "moving"), cmp.Or(op.Wait.GetReason(), "step "+op.Step)
+	return volumeop.Of(op).Doing, cmp.Or(op.Wait.GetReason(), "step "+op.Step)
 }
 
 // VolumeSize returns the size of a volume, or "" if its node hasn't measured it.

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -10,7 +11,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
-	"orch/engine/state"
+	"orch/engine/api/volumeop"
 	"orch/internal/bytesize"
 	"orch/internal/span"
 )
@@ -49,7 +50,7 @@ func (p *volumeProgress) status(s *api.VolumeOperationStatus, now time.Time) {
 	if p.json || op.GetOutcome() != "" {
 		return
 	}
-	if state.Restores(op) && len(op.Slots) == 0 && op.Step != api.VolumeRestoring {
+	if volumeop.Of(op).Restores && len(op.Slots) == 0 && op.Step != api.VolumeRestoring {
 		return // the other steps are about tasks
 	}
 	step, bytes, wait := "  "+VolumeStepText(s, op.GetStep()), p.bytes(s, now), VolumeWaitText(s)
@@ -88,30 +89,10 @@ func VolumeWaitText(s *api.VolumeOperationStatus) string {
 
 // VolumeStepText returns what a step of an operation does.
 func VolumeStepText(s *api.VolumeOperationStatus, step string) string {
-	switch step {
-	case api.VolumeCheck:
-		return "checking that " + s.Target + " has room"
-	case api.VolumePrepare:
-		return "preparing the tasks on " + s.Target
-	case api.VolumeCopy:
-		if op := operationOf(s); op.GetStep() == step && len(op.Passes) > 0 {
-			return "copying what has changed meanwhile"
-		}
-		return "copying the data"
-	case api.VolumeReceive:
-		return "unpacking the archive on " + s.Target
-	case api.VolumeRestoring:
-		return "reading the backup on " + s.Target
-	case api.VolumeStop:
-		return "stopping the tasks on " + s.Source
-	case api.VolumeLastPass:
-		return "copying the last changes"
-	case api.VolumeStart:
-		return "starting the tasks on " + s.Target
-	case api.VolumeMonitor:
-		return "monitoring the tasks"
+	if op := operationOf(s); step == api.VolumeCopy && op.GetStep() == step && len(op.Passes) > 0 {
+		return "copying what has changed meanwhile"
 	}
-	return step // of a newer engine
+	return cmp.Or(volumeop.Steps[step].Doing.Fill("", s.Source, s.Target), step) // a newer engine may have others
 }
 
 // PassBytes returns how far the current pass of an operation has got, or zeros if no pass runs.
@@ -128,8 +109,7 @@ func PassBytes(s *api.VolumeOperationStatus) (done, size uint64) {
 			done, size = done+s.BackupProgress[i].Done, size+s.BackupProgress[i].Size
 		}
 	}
-	copies := []string{api.VolumeCopy, api.VolumeReceive, api.VolumeRestoring, api.VolumeLastPass}
-	if !slices.Contains(copies, operationOf(s).GetStep()) {
+	if !volumeop.Steps[operationOf(s).GetStep()].HasBytes {
 		return 0, 0
 	}
 	return done, size
@@ -177,18 +157,13 @@ func (p *volumeProgress) end(s *api.VolumeOperationStatus) error {
 	if p.json {
 		return nil
 	}
-	text := fmt.Sprintf("Moved %s to %s", what, s.Target)
-	if did, ok := map[string]string{
-		api.OperationImport: "Imported", api.OperationRestore: "Restored", api.OperationRecover: "Recovered",
-	}[op.Kind]; ok {
-		text = fmt.Sprintf("%s %s on %s", did, what, s.Target)
-	}
+	text := volumeop.Of(op).Done.Fill(what, s.Source, s.Target)
 	text += " in " + rounded(op.EndedAt.AsTime().Sub(op.StartedAt.AsTime()))
 	if d := op.Stopped.AsDuration(); d > 0 {
 		text += "; the tasks were stopped for " + rounded(d)
 	}
 	fmt.Fprintln(p.out, text+".")
-	if op.Kind == api.OperationMove {
+	if volumeop.Of(op).Transfers {
 		printLeftBehind(p.out, s)
 	}
 	return nil
@@ -197,9 +172,9 @@ func (p *volumeProgress) end(s *api.VolumeOperationStatus) error {
 // VolumeFailureText returns why an operation on some volumes failed or was cancelled, and where their data is now.
 func VolumeFailureText(s *api.VolumeOperationStatus, what string) string {
 	op := operationOf(s)
-	text := fmt.Sprintf("the %s of %s failed", state.Noun(op), what)
+	text := fmt.Sprintf("the %s of %s failed", volumeop.Of(op).Noun, what)
 	if op.Outcome == api.OutcomeCancelled {
-		text = fmt.Sprintf("the %s of %s was cancelled", state.Noun(op), what)
+		text = fmt.Sprintf("the %s of %s was cancelled", volumeop.Of(op).Noun, what)
 	}
 	if op.Reason != "" {
 		text += ": " + term.Line(op.Reason)
@@ -207,7 +182,7 @@ func VolumeFailureText(s *api.VolumeOperationStatus, what string) string {
 	if v := s.Volumes[0]; v.NodeId == op.Target && v.Generation == op.Generation && op.Committed() {
 		return fmt.Sprintf("%s\nThe tasks use the new copy on %s: `orch ps %s` shows them.", text, s.Target, v.Stack())
 	}
-	if state.Restores(op) {
+	if volumeop.Of(op).Restores {
 		return text + "\nNo data was replaced."
 	}
 	return fmt.Sprintf("%s\nThe data stays on %s.", text, s.Volumes[0].NodeName)

@@ -14,6 +14,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/internal/bytesize"
@@ -43,7 +44,7 @@ func RestorePlan(p *api.VolumeRestore) string {
 // RestoreEffect returns the lines that say what a restore or a recovery does to tasks, if anything.
 func RestoreEffect(m *api.VolumeMove) string {
 	switch first := m.Volumes[0].Row; {
-	case first.Operation.GetKind() == api.OperationRecover && !first.Missing:
+	case volumeop.Of(first.Operation).Fences && !first.Missing:
 		return fmt.Sprintf("orch doesn't wait for the tasks on the old node %s, even with at_most_one: make sure "+
 			"that its host is off.\nIf it returns, it stops them and keeps its data in the trash.\n", m.From)
 	case len(m.Slots) > 0:

@@ -12,7 +12,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
-	"orch/engine/state"
+	"orch/engine/api/volumeop"
 )
 
 // FollowVolumeOperation prints the progress of an operation until it ends, also across a change of leader. It
@@ -54,14 +54,14 @@ func continuesText(s *api.VolumeOperationStatus) string {
 		return "the operation continues in the cluster; `orch volume ls` shows its state"
 	}
 	op, v := operationOf(s), s.Volumes[0]
-	text := fmt.Sprintf("the %s continues in the cluster; ", state.Noun(op))
-	if op.GetKind() == api.OperationMove {
+	text := fmt.Sprintf("the %s continues in the cluster; ", volumeop.Of(op).Noun)
+	if volumeop.Of(op).Transfers {
 		text += fmt.Sprintf("`orch volume move %s %s` follows it", v.Id, s.Target)
 	} else {
 		text += "`orch volume ls` shows its state"
 	}
 	if !op.Committed() {
-		text += fmt.Sprintf(", and `%s` cancels it", state.CancelCommand(v))
+		text += fmt.Sprintf(", and `%s` cancels it", volumeop.CancelCommand(v))
 	}
 	return text
 }

@@ -99,6 +99,14 @@ func (s *clusterState) nodeNamed(name string) *api.Node {
 	return nil
 }
 
+// nodeWithID returns a node, or nil.
+func (s *clusterState) nodeWithID(id string) *api.Node {
+	if i := slices.IndexFunc(s.nodes.GetNodes(), func(n *api.Node) bool { return n.Id == id }); i >= 0 {
+		return s.nodes.Nodes[i]
+	}
+	return nil
+}
+
 // sortedNodes returns the nodes, sorted by name.
 func (s *clusterState) sortedNodes() []*api.Node {
 	return slices.SortedFunc(slices.Values(s.nodes.Nodes), func(a, b *api.Node) int {

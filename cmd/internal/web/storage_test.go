@@ -138,6 +138,14 @@ func TestVolumeOperation(t *testing.T) {
 	}
 }
 
+func TestRecoveryThatStopsTasksShowsAllSteps(t *testing.T) {
+	c := newStorageCluster()
+	c.volume.Row.Operation = &api.VolumeOperation{
+		Id: "op", Kind: api.OperationRecover, Step: api.VolumeStop, Source: "n", Target: "n",
+	}
+	storagePageHas(c.browser(t), "/volume/shop/data", "Reading the backup", "Stopping the tasks", "Starting the tasks")
+}
+
 func TestBackupActions(t *testing.T) {
 	c := newStorageCluster()
 	b := c.browser(t)

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -14,23 +15,11 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
-	"orch/engine/state"
+	"orch/engine/api/volumeop"
 )
 
 // outcomeShownFor is how long the page of a volume says how its last operation has ended.
 const outcomeShownFor = time.Hour
-
-// operationSteps has the steps of each kind of operation, as in engine/volume/DESIGN.md.
-var operationSteps = map[string][]string{
-	api.OperationMove: {
-		api.VolumeCheck, api.VolumePrepare, api.VolumeCopy, api.VolumeStop, api.VolumeLastPass, api.VolumeStart,
-		api.VolumeMonitor,
-	},
-	api.OperationImport:  {api.VolumeReceive, api.VolumePrepare, api.VolumeStop, api.VolumeStart, api.VolumeMonitor},
-	api.OperationRestore: {api.VolumeRestoring, api.VolumePrepare, api.VolumeStop, api.VolumeStart, api.VolumeMonitor},
-	api.OperationRecover: {api.VolumeRestoring, api.VolumePrepare, api.VolumeStart, api.VolumeMonitor},
-	api.OperationBackup:  {api.VolumeCopy, api.VolumePrepare, api.VolumeStop, api.VolumeLastPass, api.VolumeStart},
-}
 
 // operation returns the state of a row's operation, with its progress once the cluster has reported some.
 func (v *volumesView) operation(ctx context.Context, cs *clusterState, row *api.Volume) *api.VolumeOperationStatus {
@@ -45,12 +34,7 @@ func (v *volumesView) operation(ctx context.Context, cs *clusterState, row *api.
 			return s
 		}
 	}
-	name := func(id string) string {
-		if i := slices.IndexFunc(cs.nodes.GetNodes(), func(n *api.Node) bool { return n.Id == id }); i >= 0 {
-			return cs.nodes.Nodes[i].Name
-		}
-		return "a removed node"
-	}
+	name := func(id string) string { return cmp.Or(cs.nodeWithID(id).GetName(), "a removed node") }
 	return &api.VolumeOperationStatus{Volumes: []*api.Volume{row}, Source: name(op.Source), Target: name(op.Target)}
 }
 
@@ -65,14 +49,11 @@ type operationStep struct {
 // operationElement returns the steps of an operation on a copy, or its outcome, or nil if that is no news.
 func operationElement(cs *clusterState, c *api.VolumeStatus, s *api.VolumeOperationStatus) *tree.Element {
 	op := s.Volumes[0].Operation
-	title := fmt.Sprintf("%s on %s", capitalized(state.Noun(op)), s.Target)
-	if op.Kind == api.OperationMove {
-		title = fmt.Sprintf("Move from %s to %s", s.Source, s.Target)
-	}
+	title := volumeop.Of(op).Title.Fill(c.Id, s.Source, s.Target)
 	if op.Outcome != "" {
 		return operationOutcome(c, s, title)
 	}
-	names := operationSteps[op.Kind]
+	names := volumeop.StepsOf(op, cs.nodeWithID(op.Source))
 	if !slices.Contains(names, op.Step) { // of a newer engine
 		names = []string{op.Step}
 	}
@@ -96,7 +77,7 @@ func operationElement(cs *clusterState, c *api.VolumeStatus, s *api.VolumeOperat
 
 func operationOutcome(c *api.VolumeStatus, s *api.VolumeOperationStatus, title string) *tree.Element {
 	op := s.Volumes[0].Operation
-	if op.Kind == api.OperationBackup || time.Since(op.EndedAt.AsTime()) > outcomeShownFor {
+	if volumeop.Of(op).Routine || time.Since(op.EndedAt.AsTime()) > outcomeShownFor {
 		return nil
 	}
 	n := notice{Tone: toneOf(op.Outcome), Title: link{Text: title + " " + op.Outcome + " " + ageOf(op.EndedAt)}}
@@ -115,10 +96,10 @@ func operationOutcome(c *api.VolumeStatus, s *api.VolumeOperationStatus, title s
 
 func operationButtons(c *api.VolumeStatus, s *api.VolumeOperationStatus) (all []button) {
 	op := s.Volumes[0].Operation
-	if op.Committed() || op.Kind == api.OperationBackup {
+	if op.Committed() || volumeop.Of(op).Routine {
 		return nil
 	}
-	if op.Kind == api.OperationMove && op.Step == api.VolumeCopy && op.Wait != nil {
+	if volumeop.Of(op).Transfers && op.Step == api.VolumeCopy && op.Wait != nil {
 		all = append(all, button{
 			Label: "Allow more downtime", Action: "limit-move",
 			Fields: map[string]string{"volume": c.Id, "from": s.Source, "to": s.Target, "operation": op.Id},
@@ -128,7 +109,7 @@ func operationButtons(c *api.VolumeStatus, s *api.VolumeOperationStatus) (all []
 			},
 		})
 	}
-	noun := state.Noun(op)
+	noun := volumeop.Of(op).Noun
 	return append(all, button{
 		Label: "Cancel the " + noun, Style: danger, Action: "cancel-operation",
 		Fields: map[string]string{"volume": c.Id, "node": s.Target, "operation": op.Id},

@@ -11,7 +11,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
-	"orch/engine/state"
+	"orch/engine/api/volumeop"
 )
 
 // moveOptions are the flags of `orch volume move`.
@@ -127,12 +127,12 @@ func cancelOperation(cmd *cobra.Command, client clients.Cluster, request *api.Vo
 	for _, v := range r.Msg.Volumes {
 		switch {
 		case v.InTrash():
-		case state.Restores(v.Operation): // the volume may be new, or on a node that is lost
+		case volumeop.Of(v.Operation).Restores: // the volume may be new, or on a node that is lost
 			fmt.Fprintf(cmd.OutOrStdout(), "Cancelled the %s of %s: no data was replaced.\n",
-				state.Noun(v.Operation), v.Id)
+				volumeop.Of(v.Operation).Noun, v.Id)
 		default:
 			fmt.Fprintf(cmd.OutOrStdout(), "Cancelled the %s of %s: its data stays on %s.\n",
-				state.Noun(v.Operation), v.Id, v.NodeName)
+				volumeop.Of(v.Operation).Noun, v.Id, v.NodeName)
 		}
 	}
 	return nil

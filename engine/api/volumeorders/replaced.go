@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 )
 
 // Replacement is a copy on this node that is no longer its volume's data. The node remembers that, as a cluster that is
@@ -45,7 +46,7 @@ func (old Replacements) After(r Rows) (all Replacements) {
 			continue
 		case IsManaged(row) && row.InTrash():
 			e.At, e.Purging = row.Trash.At.AsTime(), row.Trash.Purge
-		case row.Busy() && op.Step == api.VolumeLastPass && op.Target != r.Node && op.Kind != api.OperationBackup:
+		case row.Busy() && op.Step == api.VolumeLastPass && op.Target != r.Node && !volumeop.Of(op).KeepsData:
 			e.At, e.Move = op.StepAt.AsTime(), op.Id // a folder's row leaves the node without a trace
 		default:
 			continue

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 )
 
 // Rows are the orders of a node.
@@ -38,7 +39,7 @@ func (r Rows) Trashed(id string, generation uint64) *api.Volume {
 func (r Rows) Incoming(id string, generation uint64) *api.Volume {
 	return r.First(func(v *api.Volume) bool {
 		op := v.Operation
-		if v.Id != id || !v.Busy() || op.Target != r.Node || op.Committed() || op.Kind == api.OperationBackup {
+		if v.Id != id || !v.Busy() || op.Target != r.Node || op.Committed() || volumeop.Of(op).KeepsData {
 			return false
 		}
 		if IsManaged(v) {

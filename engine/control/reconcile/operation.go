@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -54,7 +55,7 @@ func (s *service) standBy(slot *api.Slot, row *api.Volume, t *api.Task) {
 	case !row.Busy() || row.Operation.Id != t.Operation:
 		s.stop(t, phrase.NotNeeded)
 		s.lose(t)
-	case latest != nil && !state.Live(latest) && s.next(slot) == nil && !state.Restores(row.Operation):
+	case latest != nil && !state.Live(latest) && s.next(slot) == nil && !volumeop.Of(row.Operation).Restores:
 		s.stop(t, phrase.WouldNotStartAgain)
 	case !state.Wanted(t):
 	case t.NodeId == "":
@@ -65,7 +66,7 @@ func (s *service) standBy(slot *api.Slot, row *api.Volume, t *api.Task) {
 }
 
 func (s *service) awaitCommit(row *api.Volume) *api.Wait {
-	return &api.Wait{ReasonPhrase: phrase.AwaitsCommit(state.Noun(row.Operation), row.Id), Since: stamp(s.now)}
+	return &api.Wait{ReasonPhrase: phrase.AwaitsCommit(volumeop.Of(row.Operation).Noun, row.Id), Since: stamp(s.now)}
 }
 
 // halts reports whether a row's operation lets no task run now. Once its deadline has passed, the plan ends it. row may
@@ -92,7 +93,7 @@ func (s *service) halt(slot *api.Slot, row *api.Volume) {
 			continue
 		}
 		if s.lose(t); !needed && !s.isLost(t) {
-			s.stop(t, phrase.StopsForCopy(state.Noun(row.Operation), row.Id))
+			s.stop(t, phrase.StopsForCopy(volumeop.Of(row.Operation).Noun, row.Id))
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume"
@@ -36,7 +37,7 @@ func volumeEvents(before, after *api.Volume) (all []*api.Event) {
 		all = append(all, volumeEvent(after, kind, message))
 	}
 	// The rows of an operation change together, so the first one speaks for all. For a backup, its run does.
-	if op := after.Operation; len(op.GetRows()) > 0 && op.Rows[0] == after.Key() && op.Kind != api.OperationBackup {
+	if op := after.Operation; len(op.GetRows()) > 0 && op.Rows[0] == after.Key() && !volumeop.Of(op).Routine {
 		if kind, message := operationChange(before, after); kind != "" {
 			all = append(all, volumeEvent(after, op.Kind+"_"+kind, message))
 		}
@@ -98,9 +99,9 @@ func operationChange(before, after *api.Volume) (kind, message string) {
 		}
 		return is.Outcome, message
 	case is.Outcome != "":
-	case was == nil && state.Restores(is):
+	case was == nil && volumeop.Of(is).Restores:
 		return "started", "to the backup of " + is.TakenAt.AsTime().Format(time.RFC3339) + with(after) + by(is.By)
-	case was == nil && is.Kind == api.OperationMove:
+	case was == nil && volumeop.Of(is).Transfers:
 		return "started", "from " + after.NodeName + with(after) + by(is.By)
 	case was == nil:
 		return "started", "on " + after.NodeName + with(after) + by(is.By)

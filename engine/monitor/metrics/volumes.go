@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/volume"
 )
 
@@ -26,7 +27,10 @@ func (c *Cluster) volumes(out samples) {
 	for state, n := range counts {
 		out.add(volumes, float64(n), state)
 	}
-	for _, kind := range []string{api.OperationMove, api.OperationImport, api.OperationRestore, api.OperationRecover} {
+	for kind, traits := range volumeop.Kinds {
+		if traits.Routine {
+			continue
+		}
 		running, waiting := map[string]bool{}, map[string]bool{} // by id: several rows may have one
 		for _, row := range c.View.BusyVolumes() {
 			switch op := row.Operation; {

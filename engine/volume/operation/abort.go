@@ -1,11 +1,13 @@
 package operation
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -20,16 +22,16 @@ func Cancel(v state.View, id, by string, now time.Time) (*api.ChangeVolumes, err
 	switch row, op := rows[0], rows[0].Operation; {
 	case op.Outcome == api.OutcomeCancelled:
 		return nil, nil
-	case op.Committed() && op.Kind == api.OperationBackup:
+	case op.Committed() && volumeop.Of(op).KeepsData:
 		return nil, refuse(state.InUse, "the backup of volume %q has started its tasks again already; `%s` ends its "+
-			"upload", row.Id, state.CancelCommand(row))
+			"upload", row.Id, volumeop.CancelCommand(row))
 	case op.Committed():
 		return nil, refuse(state.InUse, "cannot cancel the %s of volume %q: it is committed, and tasks may have "+
 			"written to the new copy on node %q; `orch volume ls --trash` shows older copies",
-			state.Noun(op), row.Id, row.NodeName)
+			volumeop.Of(op).Noun, row.Id, row.NodeName)
 	case op.Outcome != "":
 		return nil, refuse(state.InUse, "the %s of volume %q has failed already: %s",
-			state.Noun(op), row.Id, phrase.Reason(op))
+			volumeop.Of(op).Noun, row.Id, phrase.Reason(op))
 	}
 	r := newRun(v, rows, now)
 	r.abort(api.OutcomeCancelled, phrase.CancelledBy(by))
@@ -50,11 +52,11 @@ func Fail(v state.View, id string, why *api.Phrase, now time.Time) *api.ChangeVo
 // abort ends an operation before its commit, and has the target delete what it has got. The rows stay as they were, so
 // their tasks start again.
 func (r *run) abort(outcome string, why *api.Phrase) {
-	if r.op.Kind == api.OperationBackup && r.op.Step == api.VolumeLastPass && phrase.Same(why, phrase.StopTimedOut) {
+	if r.kind.KeepsData && r.op.Step == api.VolumeLastPass && phrase.Same(why, phrase.StopTimedOut) {
 		why = phrase.LastPassTooLong(r.op.MaxStop.AsDuration())
 	}
 	r.measureStop(r.now)
-	if r.end(outcome, why); r.op.Kind == api.OperationBackup {
+	if r.end(outcome, why); r.kind.KeepsData {
 		return // it has made no generation
 	}
 	if r.op.Step == api.VolumeLastPass { // a source that never sees this end takes its copies for replaced
@@ -69,14 +71,13 @@ func (r *run) abort(outcome string, why *api.Phrase) {
 		if row.Kind != api.VolumeManaged {
 			continue // it has no name of its own; the agent removes what it wrote
 		}
-		if row.Restored && row.Operation.Work.GetMark() == "" &&
-			(r.op.Step == api.VolumeCheck || r.op.Step == api.VolumeReceive || r.op.Step == api.VolumeRestoring) {
+		if row.Restored && row.Operation.Work.GetMark() == "" && slices.Index(r.kind.Steps, r.op.Step) == 0 {
 			continue // the target hasn't claimed it, and may have data of that generation from after the backup
 		}
 		left := r.trash(&api.Volume{
 			Id: row.Id, Kind: row.Kind, Runtime: row.Runtime, Generation: row.Operation.Generation,
 			NodeId: r.op.Target, NodeName: r.target(),
-		}, phrase.Unfinished(state.Noun(r.op)), 0)
+		}, phrase.Unfinished(r.kind.Noun), 0)
 		left.Trash.Purge, left.Trash.By = true, ""
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -34,7 +33,7 @@ func StopForBackup(v state.View, run *api.BackupRun, now time.Time) (*api.Change
 	s := begin(v, g, &api.VolumeOperation{
 		Id: run.Operation, Kind: api.OperationBackup, By: run.By, Source: row.NodeId, Target: row.NodeId,
 		MaxStop: run.Spec.GetMaxPause(), RunSubject: run.Subject, Run: run.Id,
-		Step: api.VolumeCopy, Deadline: cmp.Or(run.Deadline, timestamppb.New(now.Add(receiveTimeout))),
+		Deadline: cmp.Or(run.Deadline, timestamppb.New(now.Add(receiveTimeout))),
 	}, now)
 	s.Operation.Generation = row.Generation
 	return s.Change, nil
@@ -53,29 +52,7 @@ func writes(v state.View, t *api.Task, row *api.Volume) bool {
 	return slices.ContainsFunc(v.TaskData(t), func(d spec.Data) bool { return d.Name == row.Name() && d.Writes })
 }
 
-// advanceBackup takes the step of a backup that is due, if any. The run has the same steps, except for `prepare`.
-func (r *run) advanceBackup() {
-	worked := r.runOf(r.rows[0]).Worked()
-	switch step := r.op.Step; {
-	case step == api.VolumeCopy && worked:
-		r.enter(api.VolumePrepare, prepareTimeout)
-	case step == api.VolumePrepare && r.unprepared() == nil:
-		if r.prepared(); r.op.Halts() {
-			r.stepRun(api.BackupStop)
-		}
-	case step == api.VolumeStop && r.stopped():
-		r.enter(api.VolumeLastPass, min(r.op.MaxStop.AsDuration(), r.op.Deadline.AsTime().Sub(r.now)))
-		r.stepRun(api.BackupLastPass)
-	case step == api.VolumeLastPass && r.stopped() && worked:
-		r.enter(api.VolumeStart, startTimeout)
-		r.stepRun(api.BackupUpload)
-		r.startSuccessors()
-	}
-}
-
-// stepRun has the run of a backup enter a step together with its operation, which has changed already.
-func (r *run) stepRun(step string) {
-	run := proto.CloneOf(r.runOf(r.rows[0]))
-	run.Step = step
-	r.changes.Backups = &api.ChangeBackups{PutRuns: []*api.BackupRun{run}}
+// runSteps has the steps that the run of a backup enters in the same entry as its operation, by the operation's step.
+var runSteps = map[string]string{
+	api.VolumeStop: api.BackupStop, api.VolumeLastPass: api.BackupLastPass, api.VolumeStart: api.BackupUpload,
 }

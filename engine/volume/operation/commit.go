@@ -16,16 +16,21 @@ import (
 // minMonitor is how long new tasks have to stay up, unless their services are monitored for longer after updates.
 const minMonitor = 2 * time.Second
 
-// commit gives the rows their new generations, and lets the successors start, in one entry.
+// commit gives the rows their new generations, if any, and lets the successors start, in one entry.
 func (r *run) commit() {
+	if r.kind.KeepsData {
+		r.enter(api.VolumeStart, startTimeout)
+		r.startSuccessors()
+		return
+	}
 	why := phrase.ReplacedByImport
 	switch {
-	case r.op.Kind == api.OperationMove:
+	case r.kind.Transfers:
 		why = phrase.MovedTo(r.target())
 		r.recordPass()
 	case r.isSourceLost():
 		why = phrase.Orphaned
-	case state.Restores(r.op):
+	case r.kind.Restores:
 		why = phrase.ReplacedByRestore
 	}
 	if r.enter(api.VolumeStart, startTimeout); r.isSourceLost() {
@@ -93,7 +98,7 @@ func (r *run) watch() {
 		case r.view.Node(t.NodeId).GetStatus() != api.NodeUp:
 			r.strand(phrase.NodeDown(r.target()))
 			return
-		case t.Hold && r.op.Kind == api.OperationRecover && r.passed(r.op.Deadline.AsTime()):
+		case t.Hold && r.kind.Fences && r.passed(r.op.Deadline.AsTime()):
 			// It depends on a service whose own recovery takes longer.
 		case !state.Ready(t):
 			starting = t
@@ -104,7 +109,7 @@ func (r *run) watch() {
 	case starting != nil && r.passed(r.op.Deadline.AsTime()):
 		r.strand(phrase.NotReady(starting.Id, startTimeout))
 	case starting != nil:
-	case r.op.Kind == api.OperationBackup: // the data is the same, so there is nothing to monitor
+	case !r.kind.Has(api.VolumeMonitor):
 		r.measureStop(r.now)
 		r.end(api.OutcomeSucceeded, nil)
 	case r.op.Step == api.VolumeStart:
@@ -117,7 +122,7 @@ func (r *run) watch() {
 
 // strand ends a committed operation as failed. The data stays where it is: see ../DESIGN.md.
 func (r *run) strand(why *api.Phrase) {
-	if r.op.Kind == api.OperationBackup {
+	if r.kind.KeepsData {
 		r.measureStop(r.now)
 		r.end(api.OutcomeFailed, why)
 		return
@@ -133,7 +138,7 @@ func (r *run) strand(why *api.Phrase) {
 			break
 		}
 	}
-	if source := r.view.Node(r.op.Source); back == nil && source != nil && r.op.Kind == api.OperationMove {
+	if source := r.view.Node(r.op.Source); back == nil && source != nil && r.kind.Transfers {
 		back = phrase.OldCopyHint(r.rows[0].Id, source.Name)
 	} else if back == nil {
 		back = phrase.NoOldCopy

@@ -34,7 +34,7 @@ func (r *run) checked() {
 			return
 		}
 	}
-	r.enter(api.VolumePrepare, prepareTimeout)
+	r.proceed()
 }
 
 // passTimeout returns how long a pass may take. The first one may be terabytes over a slow link.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -12,14 +13,12 @@ import (
 // are lost and its data is in the trash.
 
 // isSourceLost reports whether the operation is a recovery from a node that is down or removed.
-func (r *run) isSourceLost() bool {
-	return r.op.Kind == api.OperationRecover && r.view.Node(r.op.Source).GetStatus() != api.NodeUp
-}
+func (r *run) isSourceLost() bool { return volumeop.IsFenced(r.op, r.view.Node(r.op.Source)) }
 
 // returnedData returns where the data that a recovery is about to replace has turned up again, or nil. A host that has
 // joined again has a new id, and its copy a row of its own.
 func (r *run) returnedData() *api.Phrase {
-	if r.op.Kind != api.OperationRecover {
+	if !r.kind.Fences {
 		return nil
 	}
 	for _, row := range r.rows {

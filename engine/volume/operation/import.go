@@ -50,7 +50,7 @@ func Import(v state.View, r ImportRequest, now time.Time) (*Started, error) {
 	}
 	return begin(v, g, &api.VolumeOperation{
 		Id: r.ID, Kind: api.OperationImport, By: r.By, Source: row.NodeId, Target: target.Id,
-		Step: api.VolumeReceive, Deadline: timestamppb.New(now.Add(receiveTimeout)),
+		Deadline: timestamppb.New(now.Add(receiveTimeout)),
 	}, now), nil
 }
 

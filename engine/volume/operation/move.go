@@ -58,8 +58,7 @@ func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 	}
 	return begin(v, g, &api.VolumeOperation{
 		Id: r.ID, Kind: api.OperationMove, By: r.By, Source: row.NodeId, Target: target.Id,
-		MaxStop: durationpb.New(cmp.Or(r.MaxStop, defaultMaxStop)),
-		Step:    api.VolumeCheck, Deadline: timestamppb.New(now.Add(checkTimeout)),
+		MaxStop: durationpb.New(cmp.Or(r.MaxStop, defaultMaxStop)), Deadline: timestamppb.New(now.Add(checkTimeout)),
 	}, now), nil
 }
 

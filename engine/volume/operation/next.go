@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -58,30 +59,64 @@ func (r *run) advance() {
 	if r.op.Step == api.VolumeRestoring {
 		r.collectRuns()
 	}
+	isDown := func(n *api.Node) bool { return n.Status != api.NodeUp }
+	if slices.ContainsFunc(r.nodes(), isDown) || !r.isStepDone() {
+		return
+	}
 	switch step := r.op.Step; {
-	case slices.ContainsFunc(r.nodes(), func(n *api.Node) bool { return n.Status != api.NodeUp }):
-	case r.op.Kind == api.OperationBackup:
-		r.advanceBackup()
-	case step == api.VolumeCheck && r.worked():
+	case step == api.VolumeCheck:
 		r.checked()
-	case (step == api.VolumeReceive || step == api.VolumeRestoring) && r.worked():
-		r.recordPass()
-		r.enter(api.VolumePrepare, prepareTimeout)
-	case step == api.VolumePrepare && r.unprepared() == nil:
-		r.prepared()
-	case step == api.VolumeCopy && r.worked():
+	case step == api.VolumeCopy && r.kind.Transfers:
 		r.copied()
-	case step == api.VolumeStop && r.stopped() && r.op.Kind == api.OperationMove:
-		r.enter(api.VolumeLastPass, 0)
-	case step == api.VolumeStop && r.stopped(), step == api.VolumeLastPass && r.stopped() && r.worked():
+	case step == api.VolumeReceive, step == api.VolumeRestoring:
+		r.recordPass()
+		r.proceed()
+	default:
+		r.proceed()
+	}
+}
+
+// isStepDone reports whether the tasks and the target have done their part in a step before the commit.
+func (r *run) isStepDone() bool {
+	switch r.op.Step {
+	case api.VolumePrepare:
+		return r.unprepared() == nil
+	case api.VolumeStop:
+		return r.stopped()
+	case api.VolumeLastPass:
+		return r.stopped() && r.worked()
+	default:
+		return r.worked()
+	}
+}
+
+// proceed enters the next step in the table of package volumeop, up to the commit.
+func (r *run) proceed() {
+	steps := volumeop.StepsOf(r.op, r.view.Node(r.op.Source))
+	i := slices.Index(steps, r.op.Step)
+	if i < 0 {
+		return // the step of a newer engine ends at its deadline
+	}
+	switch next := steps[i+1]; {
+	case next == api.VolumePrepare:
+		r.enter(next, prepareTimeout)
+	case next == api.VolumeCopy:
+		r.enter(next, r.passTimeout())
+	case next == api.VolumeStop:
+		r.stopOrWait()
+	case next == api.VolumeLastPass && r.kind.KeepsData:
+		r.enter(next, min(r.op.MaxStop.AsDuration(), r.op.Deadline.AsTime().Sub(r.now)))
+	case next == api.VolumeLastPass:
+		r.enter(next, 0)
+	case next == api.VolumeStart:
 		r.commit()
 	}
 }
 
 // obstacle returns the outcome and the reason of an operation that can't reach its commit; or "" and nil.
 func (r *run) obstacle() (outcome string, why *api.Phrase) {
-	if why := r.changedStack(); why != nil && r.op.Kind == api.OperationBackup {
-		return api.OutcomeCancelled, why // routine work gives way to operators
+	if why := r.changedStack(); why != nil && r.kind.Routine {
+		return api.OutcomeCancelled, why
 	} else if why := cmp.Or(why, r.disturbed()); why != nil {
 		return api.OutcomeFailed, why
 	}
@@ -94,13 +129,9 @@ func (r *run) obstacle() (outcome string, why *api.Phrase) {
 	return "", nil
 }
 
-// prepared starts the copy of a move, commits a recovery whose tasks nobody can stop, or else stops the tasks.
-func (r *run) prepared() {
-	if r.op.Kind == api.OperationMove {
-		r.enter(api.VolumeCopy, r.passTimeout())
-	} else if r.isSourceLost() {
-		r.commit()
-	} else if why := r.unstoppable(); why != nil {
+// stopOrWait stops the tasks, unless one of them has to end by itself first.
+func (r *run) stopOrWait() {
+	if why := r.unstoppable(); why != nil {
 		r.await(why)
 		r.stopBlockedJobs()
 	} else {
@@ -126,7 +157,7 @@ func (r *run) changedStack() *api.Phrase {
 
 // disturbed returns what has happened to the nodes or the rows that the operation can't continue with, or nil.
 func (r *run) disturbed() *api.Phrase {
-	patient := r.op.Kind != api.OperationImport && !r.op.Halts()
+	patient := !r.kind.Has(api.VolumeReceive) && !r.op.Halts()
 	for _, n := range r.nodes() {
 		switch {
 		case n == nil:
@@ -142,7 +173,7 @@ func (r *run) disturbed() *api.Phrase {
 
 // nodes returns the nodes that the operation needs, with nil for one that was removed.
 func (r *run) nodes() []*api.Node {
-	if r.op.Kind == api.OperationMove || r.op.Kind == api.OperationRestore {
+	if r.kind.NeedsSource {
 		return []*api.Node{r.view.Node(r.op.Target), r.view.Node(r.op.Source)}
 	}
 	return []*api.Node{r.view.Node(r.op.Target)}

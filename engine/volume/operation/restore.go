@@ -179,7 +179,7 @@ func checkFillable(v state.View, row *api.Volume, b *api.Backup) error {
 
 // beginRestore starts an operation that fills each row of a group from its backup, with a run on the target.
 func beginRestore(v state.View, g group, op *api.VolumeOperation, backups []*api.Backup, now time.Time) *Started {
-	op.Source, op.Step, op.Deadline = g.rows[0].NodeId, api.VolumeRestoring, timestamppb.New(now.Add(receiveTimeout))
+	op.Source, op.Deadline = g.rows[0].NodeId, timestamppb.New(now.Add(receiveTimeout))
 	s := begin(v, g, op, now)
 	for i, row := range s.Rows {
 		b := backups[i]

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 )
 
@@ -18,12 +19,13 @@ type run struct {
 	now     time.Time
 	rows    []*api.Volume        // the view's until they are changed, then copies
 	op      *api.VolumeOperation // of the first row
-	changes *api.Changes         // nil: nothing is due
+	kind    volumeop.Kind
+	changes *api.Changes // nil: nothing is due
 	wake    time.Time
 }
 
 func newRun(v state.View, rows []*api.Volume, now time.Time) *run {
-	return &run{view: v, now: now, rows: rows, op: rows[0].Operation}
+	return &run{view: v, now: now, rows: rows, op: rows[0].Operation, kind: volumeop.Of(rows[0].Operation)}
 }
 
 func (r *run) stamp() *timestamppb.Timestamp { return timestamppb.New(r.now) }
@@ -63,6 +65,11 @@ func (r *run) enter(step string, timeout time.Duration) {
 			op.Deadline = timestamppb.New(r.now.Add(timeout))
 		}
 	})
+	if r.kind.KeepsData && runSteps[step] != "" {
+		run := proto.CloneOf(r.runOf(r.rows[0]))
+		run.Step = runSteps[step]
+		r.changes.Backups = &api.ChangeBackups{PutRuns: []*api.BackupRun{run}}
+	}
 }
 
 // end gives the operation its outcome.
@@ -74,8 +81,11 @@ func (r *run) end(outcome string, why *api.Phrase) {
 
 // worked reports whether the target has done the work of this step for all rows.
 func (r *run) worked() bool {
+	if r.kind.KeepsData {
+		return r.runOf(r.rows[0]).Worked()
+	}
 	return !slices.ContainsFunc(r.rows, func(row *api.Volume) bool { return row.Operation.Work == nil })
 }
 
 // reads reports whether the operation needs the data that the rows have now.
-func (r *run) reads() bool { return r.op.Kind == api.OperationMove || r.op.Kind == api.OperationBackup }
+func (r *run) reads() bool { return r.kind.Has(api.VolumeCopy) }

@@ -23,7 +23,7 @@ func (r *run) runOf(row *api.Volume) *api.BackupRun {
 func (r *run) endedRun() (outcome string, why *api.Phrase) {
 	for _, row := range r.rows {
 		op := row.Operation
-		if op.Run == "" || state.Restores(op) && (op.Step != api.VolumeRestoring || op.Work != nil) {
+		if op.Run == "" || r.kind.Restores && (op.Step != api.VolumeRestoring || op.Work != nil) {
 			continue
 		}
 		switch run := r.runOf(row); {

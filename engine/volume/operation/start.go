@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/internal/spelling"
 )
@@ -26,7 +27,7 @@ type Started struct {
 func begin(v state.View, g group, op *api.VolumeOperation, now time.Time) *Started {
 	stack := v.Stack(g.rows[0].Stack())
 	op.Slots, op.Release, op.StackStopped = g.slots(), stack.GetRelease(), stack.GetStopped()
-	op.StartedAt, op.StepAt, op.Seq = timestamppb.New(now), timestamppb.New(now), 1
+	op.Step, op.Seq, op.StartedAt, op.StepAt = volumeop.Of(op).Steps[0], 1, timestamppb.New(now), timestamppb.New(now)
 	for _, row := range g.rows {
 		op.Rows = append(op.Rows, row.Key())
 	}
@@ -105,20 +106,20 @@ func checkIdle(v state.View, g group) error {
 		rows = append(rows, v.MovedRow(slot))
 	}
 	for _, row := range rows {
-		switch {
+		switch kind := volumeop.Of(row.GetOperation()); {
 		case !row.Busy():
-		case row.Operation.Kind == api.OperationBackup && row.Operation.Committed():
+		case kind.Routine && row.Operation.Committed():
 			return fmt.Errorf("the tasks of %q are starting again after a backup; try again when they are ready",
 				row.Id)
-		case row.Operation.Kind == api.OperationBackup:
+		case kind.Routine:
 			return fmt.Errorf("a backup of %q is in progress; wait for it, or run `%s`",
-				row.Id, state.CancelCommand(row))
+				row.Id, volumeop.CancelCommand(row))
 		case row.Operation.Committed():
 			return fmt.Errorf("the %s of %q is still monitoring its tasks; try again when it has ended",
-				state.Noun(row.Operation), row.Id)
+				kind.Noun, row.Id)
 		default:
 			return fmt.Errorf("the %s of %q to node %q is in progress; wait for it, or run `%s`",
-				state.Noun(row.Operation), row.Id, v.Node(row.Operation.Target).GetName(), state.CancelCommand(row))
+				kind.Noun, row.Id, v.Node(row.Operation.Target).GetName(), volumeop.CancelCommand(row))
 		}
 	}
 	return nil

@@ -116,7 +116,7 @@ func (r *run) stopBlockedJobs() {
 			r.set(func(*api.VolumeOperation) {})
 			r.changes.Change = append(r.changes.Change, &api.TaskChange{
 				Id: t.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP,
-				StopReasonPhrase: phrase.StopsForCopy(state.Noun(r.op), r.rows[0].Id),
+				StopReasonPhrase: phrase.StopsForCopy(r.kind.Noun, r.rows[0].Id),
 			})
 		}
 	}
@@ -154,6 +154,6 @@ func (r *run) stopped() bool {
 	// Slots that are no longer wanted don't take part, but their tasks may still be stopping.
 	return !slices.ContainsFunc(r.view.TasksOn(r.op.Source), func(t *api.Task) bool {
 		return state.Live(t) && !state.IsStandby(t) && r.view.Halting(t).GetOperation().GetId() == r.op.Id &&
-			(r.op.Kind != api.OperationBackup || writes(r.view, t, r.rows[0]))
+			(!r.kind.KeepsData || writes(r.view, t, r.rows[0]))
 	})
 }

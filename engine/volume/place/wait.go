@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -114,8 +115,8 @@ func (l *Ledger) nodeProblem(row *api.Volume) *api.Phrase {
 // is one.
 func Lost(v state.View, row *api.Volume, why *api.Phrase) *api.Phrase {
 	switch {
-	case row.Busy() && state.Restores(row.Operation) && !row.Operation.Committed():
-		return phrase.AwaitsCommit(state.Noun(row.Operation), row.Id)
+	case row.Busy() && volumeop.Of(row.Operation).Restores && !row.Operation.Committed():
+		return phrase.AwaitsCommit(volumeop.Of(row.Operation).Noun, row.Id)
 	case v.HasBackup(row.Id):
 		return phrase.Recoverable(row.Id, why)
 	}

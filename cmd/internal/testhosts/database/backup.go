@@ -16,6 +16,7 @@ import (
 
 	"orch/cmd/internal/testhosts"
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/internal/wake"
 )
 
@@ -31,7 +32,7 @@ var (
 		api.ConsistencyStop:  {api.BackupCopy, api.BackupStop, api.BackupLastPass, api.BackupUpload},
 	}
 	// RestoreSteps are those of a restore, in their order.
-	RestoreSteps = []string{api.VolumeRestoring, api.VolumePrepare, api.VolumeStop, api.VolumeStart, api.VolumeMonitor}
+	RestoreSteps = volumeop.Kinds[api.OperationRestore].Steps
 )
 
 // AddTarget adds a backup target in a new folder that all hosts share, and returns the folder. With a host, the target

@@ -15,6 +15,7 @@ import (
 
 	"orch/cmd/internal/testhosts"
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/internal/wake"
 )
 
@@ -34,10 +35,7 @@ var (
 	// Victims are all of them.
 	Victims = []Victim{SourceAgent, TargetAgent, Leader, SourceHost, TargetHost}
 	// Steps are those of a move, in their order.
-	Steps = []string{
-		api.VolumeCheck, api.VolumePrepare, api.VolumeCopy, api.VolumeStop, api.VolumeLastPass, api.VolumeStart,
-		api.VolumeMonitor,
-	}
+	Steps = volumeop.Kinds[api.OperationMove].Steps
 )
 
 // How long victims stay away: an agent until its unit restarts it, a leader until another was elected, and a host until
