@@ -58,9 +58,9 @@ func (b *bench) growth(ctx context.Context) error {
 			}
 		}
 		b.rows = append(b.rows, row{
-			what: c.what, got: median(times[0]), peer: median(times[1]), than: than, goal: "1.2", note: "whole process",
+			what: c.what, got: median(times[0]), peer: median(times[1]), than: than, note: "whole process",
 		})
-		memory := row{what: "the same, peak memory", than: than, goal: "1.2", note: "with the binary's shared pages"}
+		memory := row{what: "the same, peak memory", than: than, note: "with the binary's shared pages"}
 		var failed [2]error
 		memory.gotBytes, failed[0] = b.peakMemory(ctx, programs[0], c.args)
 		memory.peerBytes, failed[1] = b.peakMemory(ctx, programs[1], c.args)
