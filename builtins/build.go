@@ -13,7 +13,7 @@ import (
 
 var buildFunc = &Func{
 	Name: "build",
-	Doc: "An image that `orch run` builds on your machine and sends to the cluster, with no registry.\n" +
+	Doc: "An image that `orch deploy` builds on your machine and sends to the cluster, with no registry.\n" +
 		"Use it as the image of a service, a job or a sidecar. Give one of context, image and command. If the stack " +
 		"already has an image of the same context and arguments, nothing is built and no task is replaced.\n" +
 		"You can read its arguments as attributes, and .with_(...) returns a copy with different arguments. A " +
@@ -50,7 +50,7 @@ var buildFunc = &Func{
 		"build_args": "use args = {...}",
 		"tag":        "the cluster stores images by their content, without tags",
 		"tags":       "the cluster stores images by their content, without tags",
-		"no_cache":   "`orch run --rebuild` builds again",
+		"no_cache":   "`orch deploy --rebuild` builds again",
 	},
 	Example: `app = build(".", args = {"NODE_ENV": "production"}, secrets = {"npm": secret("npm", from_env = "NPM")})
 web = service("web", image = app)
@@ -126,7 +126,7 @@ func (c *call) pullRules(t *api.TaskSpec) {
 		}
 	}
 	if !pulls && t.Pull != api.PullMissing {
-		c.warn("pull", "pull has no effect on an image from build(); `orch run --rebuild` builds it again")
+		c.warn("pull", "pull has no effect on an image from build(); `orch deploy --rebuild` builds it again")
 		t.Pull = api.PullMissing
 	}
 }

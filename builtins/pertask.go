@@ -36,7 +36,7 @@ kafka = service("kafka", image = "kafka:4", replicas = 3, hostname = "kafka-" + 
 var nodeLabelFunc = &Func{
 	Name: "task.node_label", Returns: "str",
 	Doc: "Value of a label on the node that the task runs on.\n" +
-		"It is empty on nodes without the label, and `orch plan` and `orch run` warn about such nodes. A running " +
+		"It is empty on nodes without the label, and `orch plan` and `orch deploy` warn about such nodes. A running " +
 		"task keeps the value that it started with. A volume name can't contain it, because labels can change.",
 	Params: []Param{
 		{Name: "name", Kind: checked(textKind, checkLabel), Position: true,

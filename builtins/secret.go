@@ -36,13 +36,13 @@ var secretFunc = &Func{
 		{Name: "external", Kind: boolKind, Default: "False",
 			Doc: "Use a secret that was created with `orch secret create`."},
 		{Name: "from_env", Kind: textKind, Default: "None",
-			Doc: "`orch run` reads the value from this environment variable. A new value is rolled out like any " +
+			Doc: "`orch deploy` reads the value from this environment variable. A new value is rolled out like any " +
 				"other change. If the variable isn't set, the secret keeps its value."},
 		{Name: "from_file", Kind: textKind, Default: "None",
-			Doc: "`orch run` reads the value from this file, relative to the playbook's folder. The file isn't part " +
-				"of the bundle."},
+			Doc: "`orch deploy` reads the value from this file, relative to the playbook's folder. The file isn't " +
+				"part of the bundle."},
 		{Name: "from_command", Kind: list(textKind), Default: "[]",
-			Doc: "`orch run` runs this command in the playbook's folder and uses its output: [\"sops\", \"-d\", " +
+			Doc: "`orch deploy` runs this command in the playbook's folder and uses its output: [\"sops\", \"-d\", " +
 				`"--extract", '["db"]', "secrets.yaml"].`},
 		{Name: "encrypted", Kind: textKind, Default: "None",
 			Doc: "A file in the bundle, encrypted with age or SOPS for the key that `orch secret recipient STACK` " +

@@ -45,7 +45,7 @@ var stackFunc = &Func{
 		{Name: "notify", Kind: list(kindOf("notify")), Default: "[]",
 			Doc: "Where to send the stack's events: notify()."},
 		{Name: "ttl", Kind: durationKind, Default: "None",
-			Doc: "Removes the stack this long after its newest release, as for a preview. Every `orch run` renews " +
+			Doc: "Removes the stack this long after its newest release, as for a preview. Every `orch deploy` renews " +
 				"it. Whenever such a stack is removed, its own volumes go to the trash. A stack that has no ttl " +
 				"can never get one."},
 	},

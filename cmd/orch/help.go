@@ -12,17 +12,15 @@ import (
 
 // commonCommands are those that `orch --help` lists, in the order in which a new user needs them.
 var commonCommands = []string{
-	"new", "run", "status", "ps", "logs", "doc", "plan", "deploy", "rollback", "down", "bootstrap", "doctor",
+	"new", "run", "bootstrap", "secret", "plan", "deploy", "status", "ui", "ps", "logs", "exec", "rollback", "doctor",
+	"doc", "down",
 }
 
 // shortHelp is the text of `orch --help`, around the common commands. It fits a terminal of 80 by 24.
 const shortHelp = `orch runs services from Starlark playbooks, on one host or on many.
-
-Usage:
-  %s [command]
+Usage: %s [command]
 
 %s
-Flags:
       --context name   the cluster to use: a context, or ssh://[user@]host
   -h, --help           show the help of a command
   -v, --version        print the version

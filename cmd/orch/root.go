@@ -110,8 +110,8 @@ func swarmCommand() *cobra.Command {
 }
 
 func printDockerCommands(cmd *cobra.Command) error {
-	fmt.Fprint(cmd.OutOrStdout(), "Services are declared in a playbook: `orch new FILE` writes one, and `orch run` "+
-		"deploys\nit, also after each change. A service is named STACK/SERVICE.\n\n")
+	fmt.Fprint(cmd.OutOrStdout(), "Services are declared in a playbook: `orch new FILE` writes one, and "+
+		"`orch deploy`\nruns it, also after each change. A service is named STACK/SERVICE.\n\n")
 	t := &cli.Table{Header: []string{"DOCKER", "ORCH"}}
 	for _, row := range cli.DockerCommands {
 		t.Add("docker "+row[0], row[1])

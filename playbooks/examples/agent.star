@@ -1,6 +1,6 @@
 """A task on every node, and a job that runs every night.
 
-    orch run -d playbooks/examples/agent.star
+    orch deploy playbooks/examples/agent.star
     curl http://127.0.0.1:9100/metrics    # on any node: its own metrics
 """
 

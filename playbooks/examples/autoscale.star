@@ -2,7 +2,7 @@
 
 The web service scales with its requests, the worker with its queue, and the database sleeps when both do.
 
-    orch run -d playbooks/examples/autoscale.star    # then open http://127.0.0.1:8080
+    orch deploy playbooks/examples/autoscale.star    # then open http://127.0.0.1:8080
     orch service scaling shop/web                    # what was decided, and why
 
 Replace the images with your own. To add the worker, pass a URL that returns the number of jobs in your queue:

@@ -1,7 +1,7 @@
 """Blue-green deployment: switch all traffic when you promote.
 
-    orch run -d playbooks/examples/blue_green.star                       # then open http://127.0.0.1:8082
-    orch run -d playbooks/examples/blue_green.star --set version=1.31    # waits for a promotion
+    orch deploy playbooks/examples/blue_green.star                       # then open http://127.0.0.1:8082
+    orch deploy playbooks/examples/blue_green.star --set version=1.31    # waits for a promotion
     orch rollout promote blue-green/web    # in another terminal; use abort to keep the old version
 """
 

@@ -1,7 +1,7 @@
 """Canary deployment: try a new version on a few tasks first.
 
-    orch run -d playbooks/examples/canary.star                       # then open http://127.0.0.1:8081
-    orch run -d playbooks/examples/canary.star --set version=1.31    # tries 1.31 with one task first
+    orch deploy playbooks/examples/canary.star                       # then open http://127.0.0.1:8081
+    orch deploy playbooks/examples/canary.star --set version=1.31    # tries 1.31 with one task first
     orch rollout watch canary/web
 
 The cluster counts the requests to published ports itself, so you need no monitoring system.

@@ -1,10 +1,10 @@
 """A web service with its database, a secret and a migration.
 
-    orch run -d playbooks/examples/database.star    # then open http://127.0.0.1:8080
-    orch run -d playbooks/examples/database.star --set image=registry.example.com/shop:2
+    orch deploy playbooks/examples/database.star    # then open http://127.0.0.1:8080
+    orch deploy playbooks/examples/database.star --set image=registry.example.com/shop:2
 """
 
-# `orch run ... --set image=NAME` overrides the default.
+# `orch deploy ... --set image=NAME` overrides the default.
 image = param("image", default = "nginx:1.30", doc = "image of your web service")
 
 # orch generates the password once. Tasks read it from the file at password.path.

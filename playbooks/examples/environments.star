@@ -1,7 +1,7 @@
 """Staging and production of one stack, from one playbook.
 
-    orch run -d playbooks/examples/environments.star    # staging
-    orch run -d playbooks/examples/environments.star --set environment=production
+    orch deploy playbooks/examples/environments.star    # staging
+    orch deploy playbooks/examples/environments.star --set environment=production
     orch params playbooks/examples/environments.star    # all parameters
 
 Both can run in the same cluster, because each is a separate stack.

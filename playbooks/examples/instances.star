@@ -1,7 +1,7 @@
 """One stack for each customer, all from one playbook.
 
-    orch run -d playbooks/examples/instances.star --set customer=acme --set publish=8091
-    orch run -d playbooks/examples/instances.star --set customer=globex --set publish=8092 --set verbose=true
+    orch deploy playbooks/examples/instances.star --set customer=acme --set publish=8091
+    orch deploy playbooks/examples/instances.star --set customer=globex --set publish=8092 --set verbose=true
     orch stack rm shop-acme    # removes one instance; the others stay
 
 Services, networks, volumes, secrets and configs belong to their stack, so their names may be the same in all

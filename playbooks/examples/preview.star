@@ -1,7 +1,7 @@
 """A preview of each pull request, which removes itself.
 
-    orch run -d playbooks/examples/preview.star    # once, by an admin: the wildcard
-    orch run -d playbooks/examples/preview.star --set pr=12
+    orch deploy playbooks/examples/preview.star    # once, by an admin: the wildcard
+    orch deploy playbooks/examples/preview.star --set pr=12
     orch plan playbooks/examples/preview.star --set pr=12 -o markdown
 
 All previews use the wildcard's certificate. A public CA issues it only if the cluster can change your DNS records; to

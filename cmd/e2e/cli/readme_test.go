@@ -26,10 +26,10 @@ var sights = map[string]e2e.Sight{
 	"orch rollback shop":                          {Shows: `which repeats release`},
 	"orch down":                                   {Shows: `The cluster on this machine is stopped`},
 
-	"orch run web.star --keep":            {Shows: `release \d+ is unchanged`, First: "orch run -d web.star --yes"},
+	"orch deploy web.star --keep":         {Shows: `release \d+ is unchanged`, First: "orch run -d web.star --yes"},
 	"orch service restart shop/web":       {Shows: `Converged after`},
 	"orch ps -o wide --all":               {Shows: `RUNTIME ID\n(?s:.*)shop/web.1#\d+ +stopped`},
-	"orch cluster doctor":                 {Shows: `Nothing is wrong with 1 engine`},
+	"orch doctor":                         {Shows: `Nothing is wrong with 1 engine`},
 	"orch audit":                          {Shows: `stack shop: run \(release 1\)`},
 	"orch events -f":                      {Shows: `task.running +shop/web`, Follows: true},
 	"orch explain shop/web":               {Shows: `shop/web is running`},
@@ -70,7 +70,7 @@ var sights = map[string]e2e.Sight{
 	"orch plan web.star --set image=shop:2": {Shows: `Replace web.1 and`, Code: 3, First: "orch run -d web.star"},
 	"orch plan web.star --out shop.plan": {
 		Shows: `shop:2"\] -> `, Code: 3, First: "orch run web.star --set image=shop:2"},
-	"orch run --plan shop.plan":     {Shows: `Converged after`},
+	"orch deploy --plan shop.plan":  {Shows: `Converged after`},
 	"orch rollout watch shop/web":   {Shows: `succeeded`},
 	"orch rollout inspect shop/web": {Shows: `replace web.1 web.2(?s:.*)replace web.3`},
 	`orch rollout promote \| pause \| resume \| abort \| retry shop/web`: {

@@ -56,7 +56,7 @@ func buildCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "build PLAYBOOK", Short: "Build a playbook's images and push them to the cluster",
 		Long: `Build the images that a playbook declares with build(), and push them to the
-cluster without deploying them. ` + "`orch run`" + ` does the same before it deploys.
+cluster without deploying them. ` + "`orch deploy`" + ` does the same before it deploys.
 
 The program docker builds them on this machine, once for each platform of the
 nodes that may run them. --builder picks another machine's Docker for an
@@ -65,7 +65,7 @@ architecture. Only the layers that the cluster lacks are sent.
 Nothing is built if the stack has an image of the same source: the context after
 .dockerignore, the Dockerfile, the target and the arguments. The source doesn't
 include base images, downloads or the values of secrets; to pick up a change in
-those, deploy with ` + "`orch run --rebuild`" + `.
+those, use ` + "`orch deploy --rebuild`" + `.
 
 The cluster keeps an image that no release uses for 24 hours. Exits with 1 if a
 build fails, and with 2 if the playbook is invalid.`,

@@ -2,16 +2,45 @@ package deploy
 
 import "github.com/spf13/cobra"
 
-// deployCommand is `orch run -d` under the name that people try first.
+// deployCommand is `orch run -d` under the name that the manual uses for production.
 func deployCommand() *cobra.Command {
 	cmd := runCommand()
-	cmd.Use, cmd.Short = "deploy [PLAYBOOK]", "Deploy a playbook and leave it running (orch run -d)"
-	cmd.Long = `Deploy a playbook, wait until the cluster runs what it declares, and exit. This
-is the same as ` + "`orch run -d`" + `: a cluster that it starts on this machine keeps
-running in the background until ` + "`orch down`" + `.
+	cmd.Use, cmd.Short = "deploy [PLAYBOOK]", "Deploy a playbook and leave it running"
+	cmd.Long = `Deploy a playbook, wait until the cluster runs what it declares, and exit. The
+playbook becomes the next release of its stack; only services that changed are
+updated.
 
-` + "`orch help run`" + ` explains confirmations, plans and exit codes.`
-	cmd.Example = "  orch deploy web.star\n  orch deploy web.star --set tag=v2 --context production"
+Without a context or a cluster on this machine, this command starts one here,
+which runs in the background until ` + "`orch down`" + `.
+
+Images that the playbook declares with build() are built on this machine and
+pushed to the cluster first, unless it has an image of the same source. See
+` + "`orch help build`" + `.
+
+The release records the playbook's Git commit, its subject, whether there were
+uncommitted changes, and --message. A new commit or message alone is not a
+change.
+
+If the release would revert what operators changed since the last one (a scale,
+a rollback, a parameter), orch asks for confirmation; without a terminal, it
+needs --yes. --keep starts from the stack's current parameters and replica
+counts instead.
+
+If a node already has a volume under orch's name for it, which no cluster owns,
+or one that Compose created for the project (see formerly in ` + "`orch doc volume`" + `),
+orch asks whether to adopt it. --yes adopts it; otherwise its tasks wait.
+
+--plan deploys exactly what ` + "`orch plan --out FILE`" + ` showed, or refuses if there
+is a newer release or the rollouts would take different steps. If one service
+fails, the whole release is rolled back (see stack(on_failure) in
+` + "`orch doc stack`" + `).
+
+Each service gets a line with its state, how many of its tasks are ready, and
+what it is waiting for. Exits with 0 once the stack has converged, with 1 and
+the reasons if it doesn't, and with 2 if the playbook is invalid, in which case
+nothing was changed.`
+	cmd.Example = "  orch deploy web.star\n  orch deploy web.star --set tag=v2 --context production\n" +
+		"  orch plan web.star --out web.plan; orch deploy --plan web.plan"
 	detach := cmd.Flags().Lookup("detach")
 	_ = detach.Value.Set("true") // valid for a bool
 	detach.DefValue, detach.Hidden = "true", true

@@ -38,7 +38,7 @@ would do if nothing fails, and the nodes that new tasks would be scheduled to:
 both are simulated on a copy of the cluster. Without a cluster, everything is
 new.
 
---out saves the plan. ` + "`orch run --plan FILE`" + ` deploys exactly this plan, or
+--out saves the plan. ` + "`orch deploy --plan FILE`" + ` deploys exactly this plan, or
 refuses if there is a newer release or the rollouts would take different steps
 by then. The saved plan includes the Git commit and --message.
 
@@ -89,7 +89,7 @@ removed.`,
 				return err
 			}
 			if len(plan.Broken) > 0 && output != "json" {
-				return cli.Exit(1, fmt.Sprintf("orch: `orch run` refuses this without --force: %s",
+				return cli.Exit(1, fmt.Sprintf("orch: `orch deploy` refuses this without --force: %s",
 					strings.Join(plan.Broken, "; ")))
 			} else if len(plan.Broken) > 0 {
 				return &cli.ExitError{Code: 1}
@@ -110,7 +110,7 @@ removed.`,
 	builds.addBuildFlags(cmd)
 	messageFlag(cmd, &message)
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, json or markdown")
-	cmd.Flags().StringVar(&file, "out", "", "save the plan to a `file`, for orch run --plan")
+	cmd.Flags().StringVar(&file, "out", "", "save the plan to a `file`, for orch deploy --plan")
 	return cmd
 }
 

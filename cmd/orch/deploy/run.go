@@ -43,43 +43,16 @@ func runCommand() *cobra.Command {
 	o := &runOptions{}
 	cmd := &cobra.Command{
 		Use:   "run [PLAYBOOK]",
-		Short: "Deploy a playbook and wait until it has converged",
+		Short: "Try a playbook on this machine, or deploy it if there is a cluster",
 		Long: `Deploy a playbook and wait until the cluster runs what it declares.
 
-If no cluster runs on this machine, this command starts one: it keeps the stack
-running until Ctrl-C, then stops all tasks and leaves no container, network or
-process behind (volumes are kept). With -d, the cluster runs in the background
-until ` + "`orch down`" + `. If a cluster runs, the playbook becomes the next release of
-its stack; only services that changed are updated.
+If there is no cluster, this command starts one on this machine. It keeps the
+stack running until Ctrl-C, then stops all tasks and leaves no container,
+network or process behind (volumes are kept).
 
-Images that the playbook declares with build() are built on this machine and
-pushed to the cluster first, unless it has an image of the same source. See
-` + "`orch help build`" + `.
-
-The release records the playbook's Git commit, its subject, whether there were
-uncommitted changes, and --message. A new commit or message alone is not a
-change.
-
-If the release would revert what operators changed since the last one (a scale,
-a rollback, a parameter), orch asks for confirmation; without a terminal, it
-needs --yes. --keep starts from the stack's current parameters and replica
-counts instead.
-
-If a node already has a volume under orch's name for it, which no cluster owns,
-or one that Compose created for the project (see formerly in ` + "`orch doc volume`" + `),
-orch asks whether to adopt it. --yes adopts it; otherwise its tasks wait.
-
---plan deploys exactly what ` + "`orch plan --out FILE`" + ` showed, or refuses if there
-is a newer release or the rollouts would take different steps. If one service
-fails, the whole release is rolled back (see stack(on_failure) in
-` + "`orch doc stack`" + `).
-
-Each service gets a line with its state, how many of its tasks are ready, and
-what it is waiting for. Exits with 0 once the stack has converged, with 1 and
-the reasons if it doesn't, and with 2 if the playbook is invalid, in which case
-nothing was changed.`,
-		Example: "  orch run web.star\n  orch run -d web.star --set tag=v2 --timeout 2m\n" +
-			"  orch plan web.star --out web.plan; orch run --plan web.plan",
+With -d, a context, or a cluster that already runs on this machine, it is the
+same as ` + "`orch deploy`" + `, whose help explains confirmations, plans and exit codes.`,
+		Example: "  orch run web.star\n  orch run web.star --set tag=v2",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if o.plan != "" {
 				return cli.UpTo(1)(cmd, args)

@@ -32,7 +32,7 @@ func ServiceCreate() *cobra.Command {
 runs. orch writes a playbook for it and deploys that; --print prints it instead.
 A service NAME is in a stack of the same name: ` + "`orch ps NAME`" + `. Later,
 ` + "`orch service update`" + ` changes it, or save the playbook with --print and continue
-with ` + "`orch run`" + `.`,
+with ` + "`orch deploy`" + `.`,
 		Example: `  orch service create --name web --replicas 3 -p 8080:80 nginx:1.30
   orch service create --name web --print nginx:1.30 > web.star`,
 		Args: cli.AtLeastOne("an image"),

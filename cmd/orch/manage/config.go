@@ -21,7 +21,7 @@ func configCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "config", Short: "List and inspect configs",
 		Long: `Configs are files that playbooks give to tasks (` + "`orch doc config`" + `). They change
-with their playbook: the next ` + "`orch run`" + ` updates the services that use them.`,
+with their playbook: the next ` + "`orch deploy`" + ` updates the services that use them.`,
 	}
 	cmd.AddCommand(configLs(), configInspect())
 	return cmd

@@ -36,7 +36,7 @@ func serviceRm() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rm STACK/SERVICE", Short: "Remove one service from its stack", Args: cli.ServiceArg,
 		Long: `Stop the tasks of one service and remove it from its stack; its volumes are
-kept. Delete it from the playbook, too: otherwise the next ` + "`orch run`" + ` asks
+kept. Delete it from the playbook, too: otherwise the next ` + "`orch deploy`" + ` asks
 whether to create it again.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			question := func() (string, error) { return fmt.Sprintf("Remove service %s?", args[0]), nil }

@@ -25,12 +25,12 @@ func serviceScale() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "scale STACK/SERVICE=REPLICAS...", Short: "Change the number of replicas of services",
 		Long: `Change the number of replicas of services; no running task is restarted.
-Services of one stack change together, as one release. The next ` + "`orch run`" + `
+Services of one stack change together, as one release. The next ` + "`orch deploy`" + `
 restores the playbook's replica counts, as ` + "`orch plan`" + ` shows.
 
 For a service with autoscale(), this pins the count instead, from 0 up to its
 max. That is not a release: the service neither scales nor sleeps, even after
-` + "`orch run`" + ` or a rollback, until you unpin it with --auto.`,
+` + "`orch deploy`" + ` or a rollback, until you unpin it with --auto.`,
 		Example: `  orch service scale shop/web=5
   orch service scale shop/web=5 shop/db=2
   orch service scale shop/web --auto`,

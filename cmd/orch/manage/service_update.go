@@ -28,7 +28,7 @@ as ` + "`orch plan`" + ` shows it, and VALUE is JSON, a string or a duration; wi
 value, the field is removed. ` + "`orch service inspect`" + ` shows all fields under
 "spec".
 
-The next ` + "`orch run`" + ` restores what the playbook declares.`,
+The next ` + "`orch deploy`" + ` restores what the playbook declares.`,
 		Example: `  orch service set shop/web task.image=nginx:1.31 'task.env[LEVEL]=debug'
   orch service set shop/web task.stop_grace=30s 'task.env[LEVEL]='`,
 		Args: cobra.ArbitraryArgs,
@@ -107,7 +107,7 @@ func serviceUpdate() *cobra.Command {
 		Args: cli.ServiceArg,
 		Long: `Change a service with the flags of ` + "`docker service update`" + `. The change is a new
 release of its stack: it follows the service's update policy and is rolled back
-if it fails. ` + "`orch service set`" + ` changes any other field. The next ` + "`orch run`" + `
+if it fails. ` + "`orch service set`" + ` changes any other field. The next ` + "`orch deploy`" + `
 restores what the playbook declares.`,
 		Example: `  orch service update shop/web --image nginx:1.31
   orch service update shop/web --env-add LEVEL=debug --limit-memory 512M`,

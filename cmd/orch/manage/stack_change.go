@@ -20,8 +20,8 @@ func stackStop() *cobra.Command {
 	return &cobra.Command{
 		Use: "stop STACK", Short: "Stop a stack's tasks and keep its releases",
 		Long: `Stop all tasks of a stack; services stop before their dependencies. Releases,
-secrets and volumes are kept: ` + "`orch stack start`" + ` or the next ` + "`orch run`" + ` starts
-the stack again.`,
+secrets and volumes are kept: ` + "`orch stack start`" + ` or the next ` + "`orch deploy`" + `
+starts the stack again.`,
 		Args: cli.Exactly("a stack"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			err := endStack(cmd, client, &api.SetStackRequest{Name: args[0], Action: api.StackStop})

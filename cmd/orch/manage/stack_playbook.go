@@ -77,7 +77,7 @@ func writePlaybook(cmd *cobra.Command, dir string, p *api.GetPlaybookResponse) e
 		return cli.Exit(1, fmt.Sprintf("orch: folder %s is not empty: nothing was written", dir))
 	}
 	files := sources(p.Bundle)
-	run := "orch run " + filepath.Join(dir, filepath.FromSlash(p.Bundle.Root))
+	run := "orch deploy " + filepath.Join(dir, filepath.FromSlash(p.Bundle.Root))
 	if p.ParamsJson != "" && p.ParamsJson != "{}" {
 		files["params.json"] = []byte(p.ParamsJson + "\n")
 		run += " --params " + filepath.Join(dir, "params.json")

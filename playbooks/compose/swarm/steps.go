@@ -77,7 +77,7 @@ func (s *Stack) Steps(p *compose.Playbook, file string) string {
 		both = " The other services then run in both clusters."
 	}
 	begin("Deploy it%s.%s", after, both)
-	fmt.Fprintf(&b, "       orch run %s\n       orch import swarm --check %s\n", quote(file), quote(s.Name))
+	fmt.Fprintf(&b, "       orch deploy %s\n       orch import swarm --check %s\n", quote(file), quote(s.Name))
 	begin("Remove it from the Swarm%s:", freeing(ports))
 	if s.Name == Alone {
 		var names []string
