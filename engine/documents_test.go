@@ -3,6 +3,7 @@
 package engine_test
 
 import (
+	"go/ast"
 	"os"
 	"path"
 	"path/filepath"
@@ -16,6 +17,7 @@ var (
 	listedPackage = regexp.MustCompile("(?m)^\\| \\[?`([a-z0-9/]+)`")
 	link          = regexp.MustCompile(`\]\(([^)#:]+)(?:#[^)]*)?\)`)
 	sourceFile    = regexp.MustCompile(`[\w*./-]*\w/[\w*-]+\.(?:go|proto)\b`)
+	testName      = regexp.MustCompile(`\b(?:Test|Benchmark)[A-Z]\w*`)
 )
 
 // documents returns the manual and the designs, by path from the root.
@@ -56,8 +58,22 @@ func TestPackagesAreListed(t *testing.T) {
 	}
 }
 
-// Links and source files in documents exist, and their prose fits on a screen.
+// declaredTests returns the names of the functions in all test files.
+func declaredTests(t *testing.T) map[string]bool {
+	all := map[string]bool{}
+	for _, f := range files(t) {
+		for _, d := range f.tree.Decls {
+			if fn, ok := d.(*ast.FuncDecl); ok && f.test {
+				all[fn.Name.Name] = true
+			}
+		}
+	}
+	return all
+}
+
+// The links, source files and tests that documents name exist, and their prose fits on a screen.
 func TestDocuments(t *testing.T) {
+	tests := declaredTests(t)
 	for name, text := range documents(t) {
 		exists := func(pattern string) {
 			found, _ := filepath.Glob(filepath.Join("..", filepath.FromSlash(pattern)))
@@ -73,6 +89,11 @@ func TestDocuments(t *testing.T) {
 		}
 		for _, file := range sourceFile.FindAllString(text, -1) {
 			exists(file)
+		}
+		for _, test := range testName.FindAllString(text, -1) {
+			if !tests[test] {
+				t.Errorf("%s: there is no %s", name, test)
+			}
 		}
 		code := false
 		for i, line := range strings.Split(text, "\n") {

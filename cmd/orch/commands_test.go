@@ -38,6 +38,10 @@ func TestNamedCommandsExist(t *testing.T) {
 	for _, dir := range []string{"agent", "builtins", "cmd", "engine", "internal", "playbooks"} {
 		eachLiteral(t, dir, check)
 	}
+	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is valid
+	for _, page := range pages {
+		check(page, e2e.Read(t, page))
+	}
 	for _, doc := range []string{"README.md", "CONTRIBUTING.md", "engine/DESIGN.md"} {
 		text, err := os.ReadFile(filepath.Join("../..", doc))
 		if err != nil {
