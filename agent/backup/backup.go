@@ -67,7 +67,7 @@ func (n *Node) reach(ctx context.Context, o *api.BackupOrder, progress progressF
 	return n.repositoryOf(o).Reach(ctx)
 }
 
-// backUpPaused takes a local snapshot, for whose last pass the writers are frozen, and uploads that.
+// backUpPaused makes a local copy, for whose last pass the writers are frozen, and uploads that.
 func (n *Node) backUpPaused(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
 	row, c, err := n.localCopy(ctx, o.Run, progress)
 	if err != nil {
@@ -121,7 +121,7 @@ func (n *Node) backUpLive(ctx context.Context, o *api.BackupOrder, progress prog
 }
 
 // backUpDump has restic read the output of a command. Its input only ends once the command and `after` have succeeded,
-// so that no failure leaves a snapshot.
+// so that no failure leaves a restic snapshot.
 func (n *Node) backUpDump(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
 	_, folder, err := n.source(ctx, o.Run)
 	if err != nil {
@@ -168,7 +168,8 @@ func (n *Node) uploadFolder(
 	})
 }
 
-// upload has save make the snapshot of a run, and describes it. folder is the volume or its copy, as of the time at.
+// upload has save make the restic snapshot of a run, and describes it. folder is the volume or its local copy, as of
+// the time at.
 func (n *Node) upload(
 	ctx context.Context, o *api.BackupOrder, folder string, at time.Time,
 	save func(restic.Repository, restic.BackupOptions) (restic.Summary, error),
@@ -202,7 +203,7 @@ func (n *Node) upload(
 	return w, nil
 }
 
-// hostOf returns the host name in the snapshots of a run's copy. It doesn't change when the volume moves, so
+// hostOf returns the host name in the restic snapshots of a run's copy. It doesn't change when the volume moves, so
 // `restic restore latest --host` finds the newest one.
 func hostOf(run *api.BackupRun) string { return cmp.Or(run.Copy, "orch") }
 
@@ -211,8 +212,8 @@ func (n *Node) repositoryOf(o *api.BackupOrder) restic.Repository {
 	return repository.Open(o.Repository, filepath.Join(n.cfg.Dir, cacheFolder))
 }
 
-// forget removes the snapshots that the engine has given up, and no others: one without a row may be all that is left
-// after the cluster's state was restored.
+// forget removes the restic snapshots that the engine has given up, and no others: one without a row may be all that is
+// left after the cluster's state was restored.
 func (n *Node) forget(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
 	progress("removing old backups", 0, 0)
 	return &api.BackupWork{}, n.repositoryOf(o).Forget(ctx, o.Run.Forget)

@@ -122,7 +122,7 @@ func TestABackupThatStopsItsTaskSurvivesARestartAtEachStep(t *testing.T) {
 	h.fails(nextStep(o, last, api.BackupUpload), "incomplete")
 }
 
-func TestFailuresLeaveNoSnapshot(t *testing.T) {
+func TestFailuresLeaveNoResticSnapshot(t *testing.T) {
 	restictest.Need(t)
 	t.Parallel()
 	h := newHost(t, nil)

@@ -92,7 +92,7 @@ func TestWorkEndsWithItsOrderOrItsDeadline(t *testing.T) {
 	h.fails(o, "deadline")
 }
 
-func TestErrorsAreReportedWithoutASnapshot(t *testing.T) {
+func TestErrorsAreReportedWithoutAResticSnapshot(t *testing.T) {
 	h, attempts := scripted(t)
 	o := h.newOrder(&api.BackupSpec{})
 	o.Error = "there is no such target"

@@ -19,7 +19,7 @@ import (
 const (
 	runsFolder   = "runs"      // has a folder for each run, see folderOf
 	afterFolder  = "after"     // has a file for each command that is due
-	copiesFolder = "snapshots" // see snapshot.Store
+	copiesFolder = "snapshots" // see localcopy.Store
 	cacheFolder  = "cache"     // restic's
 )
 

@@ -21,7 +21,8 @@ type progressFunc = func(doing string, done, size uint64)
 // error. The result may be nil, and is also reported with an error.
 type kind = func(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error)
 
-// work does a step of any kind. Restores and snapshots don't wait for a turn, as a service or a rollout waits for them.
+// work does a step of any kind. Restores and volume snapshots don't wait for a turn, as a service or a rollout waits
+// for them.
 func (n *Node) work(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
 	switch o.Run.Kind {
 	case api.RunBackup:
@@ -29,7 +30,7 @@ func (n *Node) work(ctx context.Context, o *api.BackupOrder, progress progressFu
 	case api.RunForget:
 		return n.inTurn(ctx, o, progress, n.forget)
 	case api.RunSnapshot:
-		return n.snapshot(ctx, o, progress)
+		return n.volumeSnapshot(ctx, o, progress)
 	case api.RunRestore:
 		return n.restore(ctx, o, progress)
 	case api.RunVerify:

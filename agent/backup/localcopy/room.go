@@ -12,7 +12,7 @@ import (
 	"orch/internal/diskspace"
 )
 
-// maxReserve is the most space that a snapshot leaves to tasks. On a small disk, it leaves a twentieth.
+// maxReserve is the most space that a local copy leaves to tasks. On a small disk, it leaves a twentieth.
 const maxReserve = 5 << 30
 
 func reserve(d diskspace.Space) uint64 { return min(d.Size/20, maxReserve) }

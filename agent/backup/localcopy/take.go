@@ -15,10 +15,10 @@ type Freezer interface {
 	FreezeWriters(ctx context.Context, row *api.Volume, maxPause time.Duration) (*freeze.Pause, error)
 }
 
-// Taker takes snapshots of volumes whose tasks are running.
+// Taker makes local copies of volumes whose tasks are running.
 type Taker struct{ Worker Freezer }
 
-// Taken describes a snapshot.
+// Taken describes a local copy.
 type Taken struct {
 	At          time.Time     // it has all that was written before
 	Paused      time.Duration // how long tasks were frozen, including freezing and thawing them

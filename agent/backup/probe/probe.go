@@ -25,8 +25,8 @@ const (
 // interrupted, so the next command's step must wait: two that create a repository at once damage it.
 var busy locks.Set
 
-// Answer carries out one step, and returns the snapshots that it has written or listed. To read and delete, the content
-// of the query is the id that the write has returned. A read without one lists the repository.
+// Answer carries out one step, and returns the restic snapshots that it has written or listed. To read and delete, the
+// content of the query is the id that the write has returned. A read without one lists the repository.
 func Answer(ctx context.Context, q *api.TargetQuery) ([]*api.BackupWork, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -75,12 +75,12 @@ func write(ctx context.Context, r restic.Repository, content string) ([]*api.Bac
 }
 
 func list(ctx context.Context, r restic.Repository) ([]*api.BackupWork, error) {
-	snapshots, err := r.Snapshots(ctx)
+	resticSnapshots, err := r.Snapshots(ctx)
 	if errors.Is(err, restic.ErrNoRepository) {
 		return nil, nil
 	}
 	var all []*api.BackupWork
-	for _, s := range snapshots {
+	for _, s := range resticSnapshots {
 		all = append(all, &api.BackupWork{Snapshot: s.ID, Tags: s.Tags})
 	}
 	return all, err

@@ -31,8 +31,8 @@ func unescapeXattr(name string) string {
 }
 
 // WriteTar writes a folder as a PAX archive. The format has no sockets, so they are left out. Files may change
-// meanwhile, but then the archive is not a snapshot, and Changed counts those that were noticed. After an error, the
-// archive has no end marker, so [ReadTar] refuses it. progress may be nil.
+// meanwhile, but then the archive doesn't show a single moment, and Changed counts those that were noticed. After an
+// error, the archive has no end marker, so [ReadTar] refuses it. progress may be nil.
 func WriteTar(ctx context.Context, w io.Writer, path string, progress func(Stats)) (Stats, error) {
 	top, err := openTop(path)
 	if err != nil {

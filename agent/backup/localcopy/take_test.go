@@ -93,7 +93,7 @@ func mount(t testing.TB, kind, size string) string {
 	return dir
 }
 
-func TestASnapshotHasTheMomentOfThePause(t *testing.T) {
+func TestALocalCopyHasTheMomentOfThePause(t *testing.T) {
 	for _, durable := range []bool{false, true} {
 		from := t.TempDir()
 		write(t, from+"/deleted", nil)
@@ -131,7 +131,7 @@ func TestASnapshotHasTheMomentOfThePause(t *testing.T) {
 	}
 }
 
-func TestASnapshotFailsWithItsPause(t *testing.T) {
+func TestALocalCopyFailsWithItsPause(t *testing.T) {
 	from := t.TempDir()
 	c := copyFor(t, newStore(t.TempDir()), "data", from)
 	_, err := Taker{&writer{escapes: true}}.Take(t.Context(), rowOf("data"), c, time.Hour)
@@ -149,7 +149,7 @@ func TestASnapshotFailsWithItsPause(t *testing.T) {
 	require.Error(t, c.Check())
 }
 
-func TestAFileThatCannotBeReadFailsTheSnapshot(t *testing.T) {
+func TestAFileThatCannotBeReadFailsTheLocalCopy(t *testing.T) {
 	if os.Geteuid() == 0 {
 		cmd := exec.Command("/proc/self/exe", "-test.run=^"+t.Name()+"$")
 		cmd.Dir, cmd.Env = "/", []string{"TMPDIR=/tmp"}
@@ -167,7 +167,7 @@ func TestAFileThatCannotBeReadFailsTheSnapshot(t *testing.T) {
 	}
 }
 
-func TestASnapshotLeavesRoom(t *testing.T) {
+func TestALocalCopyLeavesRoom(t *testing.T) {
 	from, other, s := t.TempDir(), t.TempDir(), newStore(mount(t, "tmpfs", "64m"))
 	write(t, from+"/f", make([]byte, 32<<20))
 	write(t, other+"/f", make([]byte, 32<<20))

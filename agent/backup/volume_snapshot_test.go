@@ -14,8 +14,9 @@ import (
 	"orch/engine/api"
 )
 
-// newSnapshot returns the order for a step of a new snapshot, and its row, which the node doesn't have yet.
-func (h *host) newSnapshot(step string) (*api.BackupOrder, *api.Volume) {
+// newVolumeSnapshot returns the order for a step of a new volume snapshot, and its row, which the node doesn't have
+// yet.
+func (h *host) newVolumeSnapshot(step string) (*api.BackupOrder, *api.Volume) {
 	o := h.newOrder(&api.BackupSpec{})
 	row := &api.Volume{
 		Id: h.row.Id, Number: uint64(h.runs + 1), Generation: uint64(h.runs), Kind: h.row.Kind, Runtime: h.row.Runtime,
@@ -29,7 +30,7 @@ func (h *host) keep(row *api.Volume) {
 	h.node.cfg.Keeper.Follow(&api.VolumeOrders{Volumes: []*api.Volume{h.row, proto.CloneOf(row)}})
 }
 
-// holds checks the snapshot that some work has reported.
+// holds checks the volume snapshot that some work has reported.
 func (h *host) holds(row *api.Volume, w *api.BackupWork, want string) {
 	h.Helper()
 	folder, err := h.node.cfg.Keeper.Folder(h.Context(), row, row.Generation)
@@ -45,20 +46,20 @@ func (h *host) holds(row *api.Volume, w *api.BackupWork, want string) {
 	}
 }
 
-func TestSnapshotsBecomeGenerations(t *testing.T) {
+func TestVolumeSnapshotsBecomeGenerations(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, nil)
 	h.check(os.Chmod(h.data, 0o710))
 	h.startTask()
-	o, row := h.newSnapshot(api.BackupRunning)
+	o, row := h.newVolumeSnapshot(api.BackupRunning)
 	h.keep(row)
 	h.holds(row, h.succeeds(o), "content")
 
-	o, row = h.newSnapshot(api.BackupLastPass)
+	o, row = h.newVolumeSnapshot(api.BackupLastPass)
 	h.keep(row)
 	h.fails(o, "is still running")
 
-	o, row = h.newSnapshot(api.BackupCopy)
+	o, row = h.newVolumeSnapshot(api.BackupCopy)
 	h.keep(row)
 	copied := h.succeeds(o)
 	h.check(os.WriteFile(filepath.Join(h.data, "file"), []byte("as it stops"), 0o600))
@@ -67,13 +68,13 @@ func TestSnapshotsBecomeGenerations(t *testing.T) {
 	h.keep(row)
 	h.holds(row, h.succeeds(nextStep(o, copied, api.BackupLastPass)), "as it stops")
 
-	o, row = h.newSnapshot(api.BackupLastPass)
+	o, row = h.newVolumeSnapshot(api.BackupLastPass)
 	o.Run.Spec.MaxPause = durationpb.New(time.Nanosecond)
 	h.keep(row)
 	h.fails(o, "raise max_pause")
 }
 
-func TestOnlyAnIncompleteSnapshotIsFilled(t *testing.T) {
+func TestOnlyAnIncompleteVolumeSnapshotIsFilled(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, nil)
 	for name, change := range map[string]func(*api.Volume){
@@ -83,7 +84,7 @@ func TestOnlyAnIncompleteSnapshotIsFilled(t *testing.T) {
 		"purged":       func(row *api.Volume) { row.Trash.Purge = true },
 		"now the data": func(row *api.Volume) { row.Trash = nil },
 	} {
-		o, row := h.newSnapshot(api.BackupRunning)
+		o, row := h.newVolumeSnapshot(api.BackupRunning)
 		change(row)
 		h.keep(row)
 		h.order(o)

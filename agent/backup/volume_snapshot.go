@@ -15,14 +15,14 @@ import (
 	"orch/engine/api"
 )
 
-// snapshot does a step of a run that copies a volume to a new generation, for a rollout.
-func (n *Node) snapshot(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
+// volumeSnapshot does a step of a run that copies a volume to a new generation, for a rollout.
+func (n *Node) volumeSnapshot(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
 	run := o.Run
 	row, from, err := n.source(ctx, run)
 	if err != nil {
 		return nil, err
 	}
-	to, err := n.cfg.Keeper.CreateSnapshot(ctx, run)
+	to, err := n.cfg.Keeper.CreateVolumeSnapshot(ctx, run)
 	if err != nil {
 		return nil, err
 	}
@@ -35,9 +35,9 @@ func (n *Node) snapshot(ctx context.Context, o *api.BackupOrder, progress progre
 	case api.BackupCopy:
 		return &api.BackupWork{}, c.Warm(ctx)
 	case api.BackupLastPass:
-		w, err = n.snapshotStopped(ctx, run, row, c)
+		w, err = n.volumeSnapshotStopped(ctx, run, row, c)
 	default:
-		w, err = n.snapshotPaused(ctx, run, row, c)
+		w, err = n.volumeSnapshotPaused(ctx, run, row, c)
 	}
 	if err == nil {
 		_, _, err = n.source(ctx, run) // it may have been replaced meanwhile
@@ -49,8 +49,8 @@ func (n *Node) snapshot(ctx context.Context, o *api.BackupOrder, progress progre
 	return w, err
 }
 
-// snapshotPaused takes a whole snapshot, with the writers frozen for the last pass.
-func (n *Node) snapshotPaused(
+// volumeSnapshotPaused takes a whole volume snapshot, with the writers frozen for the last pass.
+func (n *Node) volumeSnapshotPaused(
 	ctx context.Context, run *api.BackupRun, row *api.Volume, c localcopy.Copy,
 ) (*api.BackupWork, error) {
 	taken, err := localcopy.Taker{Worker: n.cfg.Worker}.Take(ctx, row, c, run.Spec.GetMaxPause().AsDuration())
@@ -65,8 +65,8 @@ func (n *Node) snapshotPaused(
 	}, err
 }
 
-// snapshotStopped completes a snapshot whose writers the engine has stopped.
-func (n *Node) snapshotStopped(
+// volumeSnapshotStopped completes a volume snapshot whose writers the engine has stopped.
+func (n *Node) volumeSnapshotStopped(
 	ctx context.Context, run *api.BackupRun, row *api.Volume, c localcopy.Copy,
 ) (*api.BackupWork, error) {
 	if err := n.checkNoWriter(row); err != nil {

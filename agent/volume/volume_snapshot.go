@@ -9,18 +9,19 @@ import (
 	"orch/engine/api"
 )
 
-// CreateSnapshot creates the generation that a run of the kind snapshot fills, unless it exists, and returns its
-// folder. It fails unless the orders have its row as that run's incomplete snapshot. So nothing is created that no row
-// accounts for, and nothing is written to a snapshot that is being purged, or has become the volume's data.
-func (k *Keeper) CreateSnapshot(ctx context.Context, run *api.BackupRun) (folder string, err error) {
-	row, err := k.createSnapshot(ctx, run)
+// CreateVolumeSnapshot creates the generation that a run of the kind api.RunSnapshot fills, unless it exists, and
+// returns its folder. It fails unless the orders have its row as that run's incomplete volume snapshot. So nothing is
+// created that no row accounts for, and nothing is written to one that is being purged, or has become the volume's
+// data.
+func (k *Keeper) CreateVolumeSnapshot(ctx context.Context, run *api.BackupRun) (folder string, err error) {
+	row, err := k.createVolumeSnapshot(ctx, run)
 	if err != nil {
 		return "", fmt.Errorf("cannot create the next generation of volume %s: %w", run.Subject, err)
 	}
 	return k.Folder(ctx, row, row.Generation)
 }
 
-func (k *Keeper) createSnapshot(ctx context.Context, run *api.BackupRun) (*api.Volume, error) {
+func (k *Keeper) createVolumeSnapshot(ctx context.Context, run *api.BackupRun) (*api.Volume, error) {
 	unlock, err := k.busy.Lock(ctx, "volume "+run.Subject)
 	if err != nil {
 		return nil, err
