@@ -241,7 +241,7 @@ var may = map[string][]string{
 	"agent/backup": {
 		"engine/api", "engine/api/repository", "agent/task", "agent/volume", "agent/backup/localcopy",
 		"agent/worker", "engine/api/volumeorders", "internal/restic",
-		"agent/backup/scratch", "agent/volume/copier", "agent/backup/freeze",
+		"agent/backup/scratch", "agent/volume/copier", "agent/volume/follow", "agent/backup/freeze",
 	},
 	"agent/backup/scratch": {
 		"engine/api", "agent/task", "agent/health", "agent/worker", "agent/volume/copier",
@@ -302,12 +302,14 @@ var may = map[string][]string{
 	"agent/runtime/taskfiles": {"engine/api", "agent/task"},
 	"agent/tunnel":            {"engine/api", "engine/api/apiconnect", "agent/task"},
 	"agent/usage":             {"engine/api", "agent/task"},
+	"agent/volume/follow":     {},
 	"agent/volume/copier":     {},
 	"agent/volume/copyjob":    {"agent/volume/copier"},
 	"agent/backup/localcopy":  {"engine/api", "agent/backup/freeze", "agent/volume/copyjob", "agent/volume/copier"},
 	"agent/volume":            {"engine/api", "engine/api/volumeorders", "agent/task", "internal/atomicfile"},
 	"agent/volume/transfer": {
 		"engine/api", "agent/task", "agent/volume", "agent/volume/copier", "agent/volume/copyjob",
+		"agent/volume/follow",
 	},
 	"agent/worker": {
 		"engine/api", "agent/task", "agent/health", "agent/logs/logfilter", "agent/backup/freeze",

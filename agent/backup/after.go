@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"orch/agent/task"
+	"orch/agent/volume/follow"
 	"orch/engine/api"
 	"orch/internal/atomicfile"
 	"orch/internal/wake"
@@ -27,7 +28,9 @@ type due struct {
 	Attempts     int // that had no exit code
 }
 
-func (n *Node) dueFile(key string) string { return filepath.Join(n.cfg.Dir, afterFolder, nameOf(key)) }
+func (n *Node) dueFile(key string) string {
+	return filepath.Join(n.cfg.Dir, afterFolder, follow.FileName(key))
+}
 
 func (n *Node) saveDue(d due) error {
 	b, err := json.Marshal(d)
@@ -51,9 +54,7 @@ func loadDue(path string) (d due, err error) {
 
 // allDue returns the commands that are due on this node.
 func (n *Node) allDue() (all []due) {
-	entries, _ := os.ReadDir(filepath.Join(n.cfg.Dir, afterFolder)) // most nodes have none
-	for _, e := range entries {
-		path := filepath.Join(n.cfg.Dir, afterFolder, e.Name())
+	for _, path := range follow.Paths(filepath.Join(n.cfg.Dir, afterFolder)) {
 		if d, err := loadDue(path); err == nil && n.dueFile(d.Key) == path { // else it is being written
 			all = append(all, d)
 		}
@@ -154,17 +155,16 @@ func (n *Node) runOverdue(ctx context.Context) {
 
 // isOverdue reports whether no step, now or later, takes care of a command.
 func (n *Node) isOverdue(d due) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for s := range n.active {
-		if s.order.Run.Kind == api.RunBackup && s.order.Run.VolumeKey == d.Key {
+	now := n.loop.State()
+	for w := range now.Active {
+		if run := w.Step.order.Run; run.Kind == api.RunBackup && run.VolumeKey == d.Key {
 			return false
 		}
 	}
-	return n.orders != nil && !slices.ContainsFunc(n.orders.Orders, func(o *api.BackupOrder) bool {
+	return now.Orders != nil && !slices.ContainsFunc(now.Orders.Orders, func(o *api.BackupOrder) bool {
 		run := o.Run
-		s := n.steps[stepOf(run)]
-		hasFailed := run.Work.GetError() != "" || s != nil && s.result.GetError() != ""
+		s := now.Steps[run.Id]
+		hasFailed := run.Work.GetError() != "" || s != nil && s.Step.result.Load().GetError() != ""
 		return run.Id == d.Run && !hasFailed && (run.Deadline == nil || time.Now().Before(run.Deadline.AsTime()))
 	})
 }

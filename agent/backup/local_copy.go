@@ -108,8 +108,8 @@ func (n *Node) uploadStopped(ctx context.Context, o *api.BackupOrder, progress p
 	}
 	w, err := n.uploadFolder(ctx, o, c.To, last.TakenAt.AsTime(), progress)
 	if err == nil {
-		w.Took = durationpb.New(n.load(o.Run, api.BackupCopy).GetTook().AsDuration() + last.Took.AsDuration() +
-			time.Since(began))
+		warm := n.savedResult(o.Run, api.BackupCopy)
+		w.Took = durationpb.New(warm.GetTook().AsDuration() + last.Took.AsDuration() + time.Since(began))
 	}
 	return w, err
 }

@@ -12,14 +12,12 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
-
-	"google.golang.org/protobuf/proto"
 
 	"orch/agent/backup/localcopy"
 	"orch/agent/backup/scratch"
 	"orch/agent/volume"
+	"orch/agent/volume/follow"
 	"orch/agent/worker"
 	"orch/engine/api"
 	"orch/internal/locks"
@@ -47,21 +45,20 @@ type Node struct {
 	overdue wake.Signal // a command `after` may be due
 	ordered wake.Signal // orders have arrived
 	changed wake.Signal // the result of Report may have changed
-	untidy  wake.Signal // files of runs that have ended may be left
+	loop    *follow.Loop[api.BackupOrders, *step]
 
 	mu        sync.Mutex
 	orders    *api.BackupOrders      // nil: none have arrived
 	leftovers bool                   // an earlier agent has left files of runs
-	steps     map[stepID]*step       // that the orders ask for
-	active    map[*step]bool         // in progress, including those that were canceled and haven't returned yet
 	copied    map[string]*api.Volume // whose local copies are in use, by key
 }
 
 // New returns a node's part of runs, which Run starts.
 func New(cfg Config) *Node {
-	n := &Node{
-		cfg: cfg, turns: make(chan struct{}, maxConcurrentRuns), steps: map[stepID]*step{}, active: map[*step]bool{},
-	}
+	n := &Node{cfg: cfg, turns: make(chan struct{}, maxConcurrentRuns)}
+	n.loop = follow.New(follow.Config[api.BackupOrders, *step]{
+		Orders: n.newestOrders, Steps: stepsOf, Do: n.doStep, Tidy: n.tidy,
+	})
 	n.copied, n.copies = map[string]*api.Volume{}, &localcopy.Store{
 		Dir: filepath.Join(cfg.Dir, copiesFolder), NodeID: cfg.NodeID, Orders: cfg.Keeper.Orders, Logger: cfg.Logger,
 	}
@@ -71,7 +68,6 @@ func New(cfg Config) *Node {
 
 // Why work is canceled.
 var (
-	errStopped   = errors.New("the node's agent is stopping")
 	errWithdrawn = errors.New("the run was canceled or has failed")
 	errDeadline  = errors.New("it did not end before its deadline")
 	errPurged    = errors.New("the volume is being purged")
@@ -83,15 +79,9 @@ func (n *Node) Run(ctx context.Context) {
 	defer work.Wait()
 	n.life = ctx
 	n.overdue.Set()
-	work.Go(func() { n.tidy(ctx) })
 	work.Go(func() { n.copies.Run(ctx) })
 	work.Go(func() { n.runOverdue(ctx) })
-	n.ordered.Each(ctx, func() { n.follow(ctx, &work) })
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for s := range n.active {
-		s.cancel(errStopped)
-	}
+	n.loop.Run(ctx)
 }
 
 // Follow replaces the orders. It doesn't block.
@@ -102,30 +92,10 @@ func (n *Node) Follow(orders *api.BackupOrders) {
 	n.ordered.Set()
 }
 
-// follow cancels what the orders don't ask for, and starts what they do.
-func (n *Node) follow(ctx context.Context, work *sync.WaitGroup) {
+func (n *Node) newestOrders() (*api.BackupOrders, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	wanted := map[stepID]*api.BackupOrder{}
-	for _, o := range n.orders.GetOrders() {
-		if hasWork(o.Run) {
-			wanted[stepOf(o.Run)] = o
-		}
-	}
-	for id, s := range n.steps {
-		o := wanted[id]
-		// A target that was replaced may be elsewhere now, or refuse the old credentials.
-		if o == nil || s.result == nil && o.Repository != nil && !proto.Equal(o.Repository, s.order.Repository) {
-			s.cancel(errWithdrawn)
-			delete(n.steps, id)
-		}
-	}
-	for id, o := range wanted {
-		if n.steps[id] == nil {
-			n.steps[id] = n.start(ctx, o, work)
-		}
-	}
-	n.untidy.Set()
+	return n.orders, n.ordered.C()
 }
 
 // hasWork reports whether a run waits for its node.
@@ -146,8 +116,8 @@ func (n *Node) Report() *api.BackupReport {
 	}
 	report := &api.BackupReport{}
 	for _, s := range n.sorted() {
-		if s.result != nil {
-			report.Work = append(report.Work, s.result)
+		if w := s.result.Load(); w != nil {
+			report.Work = append(report.Work, w)
 		}
 	}
 	return report
@@ -155,42 +125,35 @@ func (n *Node) Report() *api.BackupReport {
 
 // Progress returns how far the steps in progress have got.
 func (n *Node) Progress() (all []*api.BackupWork) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
 	for _, s := range n.sorted() {
-		if s.result == nil {
-			all = append(all, s.progress)
+		if s.result.Load() == nil {
+			all = append(all, s.progress.Load())
 		}
 	}
 	return all
 }
 
-// sorted returns the steps by their runs; n.mu is held.
-func (n *Node) sorted() []*step {
-	return slices.SortedFunc(maps.Values(n.steps), func(a, b *step) int {
-		return strings.Compare(a.order.Run.Id, b.order.Run.Id)
-	})
+// sorted returns the steps by their runs.
+func (n *Node) sorted() (all []*step) {
+	steps := n.loop.State().Steps
+	for _, run := range slices.Sorted(maps.Keys(steps)) {
+		all = append(all, steps[run].Step)
+	}
+	return all
 }
 
 // Await ends the work on volumes that the keeper is to purge, and returns once it has ended. It returns false if ctx
 // ends first. Work that starts later doesn't find these volumes, see Node.source.
 func (n *Node) Await(ctx context.Context) bool {
 	orders, _ := n.cfg.Keeper.Orders()
-	var ending []*step
-	n.mu.Lock()
-	for s := range n.active {
-		if isPurged(orders, n.cfg.NodeID, s.order.Run) {
-			s.cancel(errPurged)
-			ending = append(ending, s)
+	return n.loop.Await(ctx, func(now follow.State[api.BackupOrders, *step]) bool {
+		ended := true
+		for w := range now.Active {
+			if isPurged(orders, n.cfg.NodeID, w.Step.order.Run) {
+				w.Cancel(errPurged)
+				ended = false
+			}
 		}
-	}
-	n.mu.Unlock()
-	for _, s := range ending {
-		select {
-		case <-s.done:
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
+		return ended
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"orch/agent/backup/scratch"
 	"orch/agent/volume"
 	"orch/agent/volume/copier"
+	"orch/agent/volume/follow"
 	"orch/engine/api"
 	"orch/internal/atomicfile"
 	"orch/internal/restic"
@@ -23,7 +24,7 @@ import (
 // restore fills the generation that a row's operation brings to this node.
 func (n *Node) restore(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
 	// First, as the loader of an agent that was killed may still write to the folder.
-	space, err := n.cfg.Scratch.Open(ctx, nameOf(o.Run.Id))
+	space, err := n.cfg.Scratch.Open(ctx, follow.FileName(o.Run.Id))
 	if err != nil {
 		return nil, err
 	}

@@ -2,17 +2,13 @@ package backup
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
+	"orch/agent/volume/follow"
 	"orch/engine/api"
-	"orch/internal/atomicfile"
 )
 
 // The entries of Config.Dir.
@@ -23,88 +19,49 @@ const (
 	cacheFolder  = "cache"     // restic's
 )
 
-func nameOf(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return fmt.Sprintf("%x", sum[:12])
-}
-
 // folderOf returns the folder for the files of a run, which may not exist yet. It outlives steps and the agent, and is
 // removed once the orders lack the run.
 func (n *Node) folderOf(run *api.BackupRun) string {
-	return filepath.Join(n.cfg.Dir, runsFolder, nameOf(run.Id))
+	return filepath.Join(n.cfg.Dir, runsFolder, follow.FileName(run.Id))
 }
 
-func (n *Node) runFolders() (all []string) {
-	entries, _ := os.ReadDir(filepath.Join(n.cfg.Dir, runsFolder)) // most nodes have none
-	for _, e := range entries {
-		all = append(all, filepath.Join(n.cfg.Dir, runsFolder, e.Name()))
-	}
-	return all
-}
+func (n *Node) runFolders() []string { return follow.Paths(filepath.Join(n.cfg.Dir, runsFolder)) }
 
 func (n *Node) resultFile(run *api.BackupRun, step string) string {
-	return filepath.Join(n.folderOf(run), "result-"+nameOf(step))
+	return filepath.Join(n.folderOf(run), "result-"+follow.FileName(step))
 }
 
-// save keeps a result for the next agent, which must not repeat work whose report may be on its way into the log.
-func (n *Node) save(run *api.BackupRun, w *api.BackupWork) {
-	if err := writeMessage(n.resultFile(run, w.Step), w); err != nil {
-		n.cfg.Logger.Warn("cannot save the result of a run; a restart would repeat it", "volume", run.Subject,
-			"run", run.Id, "error", err)
+// savedResult returns the saved result of a step of a run, or nil.
+func (n *Node) savedResult(run *api.BackupRun, step string) *api.BackupWork {
+	if w := (&api.BackupWork{}); follow.Load(n.resultFile(run, step), w) && w.Run == run.Id && w.Step == step {
+		return w
 	}
+	return nil
 }
 
-// load returns the saved result of a step of a run, or nil.
-func (n *Node) load(run *api.BackupRun, step string) *api.BackupWork {
-	w := &api.BackupWork{}
-	b, err := os.ReadFile(n.resultFile(run, step))
-	if err != nil || proto.Unmarshal(b, w) != nil || w.Run != run.Id || w.Step != step {
-		return nil
-	}
-	return w
-}
-
-func writeMessage(path string, m proto.Message) error {
-	b, err := proto.Marshal(m)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	return atomicfile.WriteFile(path, b, 0o600)
-}
-
-// tidy removes the folders of runs that have ended, until ctx ends.
-func (n *Node) tidy(ctx context.Context) {
-	n.untidy.Each(ctx, func() {
-		n.releaseCopies()
-		for _, folder := range n.runFolders() {
-			if !n.isOver(folder) {
-				continue
-			}
-			if err := removeAll(folder); err != nil {
-				n.cfg.Logger.Warn("cannot remove the files of a run", "folder", folder, "error", err)
-			}
+// tidy removes the folders of runs that have ended. If that fails, the next orders are soon enough to try again.
+func (n *Node) tidy(context.Context) (complete bool) {
+	n.releaseCopies()
+	for _, folder := range n.runFolders() {
+		if n.hasRun(func(run *api.BackupRun) bool { return n.folderOf(run) == folder }) {
+			continue
 		}
-	})
+		if err := removeAll(folder); err != nil {
+			n.cfg.Logger.Warn("cannot remove the files of a run", "folder", folder, "error", err)
+		}
+	}
+	return true
 }
 
-// isOver reports whether the run of a folder is known to have ended, and all work on it, too.
-func (n *Node) isOver(folder string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.orders != nil && !n.hasRun(func(run *api.BackupRun) bool { return n.folderOf(run) == folder })
-}
-
-// hasRun reports whether is holds for a run that is ordered or that the node still works on; n.mu is held.
+// hasRun reports whether is holds for a run that is ordered or that the node still works on.
 func (n *Node) hasRun(is func(*api.BackupRun) bool) bool {
-	for s := range n.active {
-		if is(s.order.Run) {
+	now := n.loop.State()
+	for w := range now.Active {
+		if is(w.Step.order.Run) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(n.orders.GetOrders(), func(o *api.BackupOrder) bool { return is(o.Run) })
+	return slices.ContainsFunc(now.Orders.GetOrders(), func(o *api.BackupOrder) bool { return is(o.Run) })
 }
 
 // removeAll is os.RemoveAll for copies of volumes, which may have folders that their owner can't write to.

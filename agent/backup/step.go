@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"orch/agent/volume/follow"
 	"orch/engine/api"
+	"orch/internal/atomicfile"
 )
 
 // progressFunc receives what work is doing, in a few words, and how many of its bytes are done. It doesn't block.
@@ -62,53 +65,58 @@ func (n *Node) inTurn(
 	return w, err
 }
 
-// stepID identifies a step of a run.
-type stepID struct{ run, step string }
-
-func stepOf(run *api.BackupRun) stepID { return stepID{run.Id, run.Step} }
-
 // step is the work on a step of a run.
 type step struct {
-	order  *api.BackupOrder
-	cancel context.CancelCauseFunc
-	done   chan struct{}
-
-	// Node.mu guards these:
-	progress *api.BackupWork
-	result   *api.BackupWork // nil: it hasn't ended
+	order    *api.BackupOrder
+	progress atomic.Pointer[api.BackupWork]
+	result   atomic.Pointer[api.BackupWork] // nil: it hasn't ended
 }
 
-// start starts a step, which waits until earlier work on its run has returned; n.mu is held.
-func (n *Node) start(ctx context.Context, o *api.BackupOrder, work *sync.WaitGroup) *step {
-	s := &step{order: o, done: make(chan struct{}), progress: labeled(&api.BackupWork{Doing: "starting"}, o.Run)}
-	ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx)) // Run cancels it, with a cause
-	var earlier []*step
-	for other := range n.active {
-		if other.order.Run.Id == o.Run.Id {
-			earlier = append(earlier, other)
+// stepsOf returns the steps that orders ask for, by the ids of their runs.
+func stepsOf(orders *api.BackupOrders) map[string]*follow.Work[api.BackupOrders, *step] {
+	all := map[string]*follow.Work[api.BackupOrders, *step]{}
+	for _, o := range orders.Orders {
+		if hasWork(o.Run) {
+			s := &step{order: o}
+			s.advance("starting", 0, 0)
+			all[o.Run.Id] = &follow.Work[api.BackupOrders, *step]{Step: s, Allowed: s.allowed, Group: o.Run.Id}
 		}
 	}
-	n.active[s] = true
-	work.Go(func() {
-		defer s.cancel(nil)
-		for _, other := range earlier {
-			<-other.done
+	return all
+}
+
+// allowed returns an error unless the orders still ask for the step.
+func (s *step) allowed(orders *api.BackupOrders) error {
+	for _, o := range orders.Orders {
+		// A target that was replaced may be elsewhere now, or refuse the old credentials.
+		if o.Run.Id == s.order.Run.Id && o.Run.Step == s.order.Run.Step && hasWork(o.Run) &&
+			(s.result.Load() != nil || o.Repository == nil || proto.Equal(o.Repository, s.order.Repository)) {
+			return nil
 		}
-		result := n.load(o.Run, o.Run.Step)
-		if result == nil {
-			if result = n.attempt(ctx, s); result != nil {
-				n.save(o.Run, result)
-			}
+	}
+	return errWithdrawn
+}
+
+// advance is the step's progressFunc.
+func (s *step) advance(doing string, done, size uint64) {
+	s.progress.Store(labeled(&api.BackupWork{Doing: doing, Done: done, Size: size}, s.order.Run))
+}
+
+// doStep does a step, unless an earlier agent has saved its result.
+func (n *Node) doStep(ctx context.Context, s *step) {
+	run := s.order.Run
+	result := n.savedResult(run, run.Step)
+	if result == nil {
+		if result = n.attempt(ctx, s); result == nil {
+			return
 		}
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		s.result = result
-		delete(n.active, s)
-		close(s.done)
-		n.changed.Set()
-		n.untidy.Set()
-	})
-	return s
+		if err := follow.Save(n.resultFile(run, run.Step), result, atomicfile.WriteFile); err != nil {
+			n.cfg.Logger.Warn("cannot save the result of a run; a restart would repeat it", "volume", run.Subject,
+				"run", run.Id, "error", err)
+		}
+	}
+	s.result.Store(result)
+	n.changed.Set()
 }
 
 // attempt does a step and returns its result, or nil if it was interrupted and may have to start again.
@@ -129,11 +137,7 @@ func (n *Node) attempt(ctx context.Context, s *step) *api.BackupWork {
 	case isPurged(volumes, n.cfg.NodeID, run):
 		err = errPurged
 	default:
-		w, err = n.do(ctx, s.order, func(doing string, done, size uint64) {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			s.progress = labeled(&api.BackupWork{Doing: doing, Done: done, Size: size}, run)
-		})
+		w, err = n.do(ctx, s.order, s.advance)
 	}
 	cause := context.Cause(ctx)
 	if cause == errWithdrawn || n.life.Err() != nil && err != nil {

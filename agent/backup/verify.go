@@ -6,13 +6,14 @@ import (
 	"fmt"
 
 	"orch/agent/backup/scratch"
+	"orch/agent/volume/follow"
 	"orch/engine/api"
 	"orch/internal/restic"
 )
 
 // verify restores a backup into a scratch folder, and runs the order's job on it, if it has one.
 func (n *Node) verify(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
-	space, err := n.cfg.Scratch.Open(ctx, nameOf(o.Run.Id))
+	space, err := n.cfg.Scratch.Open(ctx, follow.FileName(o.Run.Id))
 	if err != nil {
 		return nil, err
 	}

@@ -22,16 +22,13 @@ func (n *Node) Export(ctx context.Context, t *api.TunnelVolume, stream io.ReadWr
 	if err := n.catchUp(ctx, t.Epoch); err != nil {
 		return false, err
 	}
-	n.mu.Lock()
-	v := rowOf(n.orders, t.Key)
-	ctx, end, err := n.begin(ctx, &activity{
-		awaited: true, allowed: func(o *api.VolumeOrders) error { return keeps(o, n.cfg.NodeID, v) },
-	})
-	n.mu.Unlock()
+	v := rowOf(n.loop.State().Orders, t.Key)
+	export := &activity{Group: awaited, Allowed: func(o *api.VolumeOrders) error { return keeps(o, n.cfg.NodeID, v) }}
+	ctx, err = n.loop.Begin(ctx, export)
 	if err != nil {
 		return false, err
 	}
-	defer end()
+	defer n.loop.End(export)
 	dir, err := n.cfg.Keeper.Folder(ctx, v, v.Generation)
 	if err != nil {
 		return false, err
@@ -48,7 +45,7 @@ func (n *Node) Export(ctx context.Context, t *api.TunnelVolume, stream io.ReadWr
 func (n *Node) catchUp(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
-	if !n.Await(ctx, index) {
+	if !n.loop.Await(ctx, func(now loopState) bool { return now.Orders.GetIndex() >= index }) {
 		return fmt.Errorf("its node has not got the cluster's record of it within %s", archiveTimeout)
 	}
 	return nil
@@ -67,20 +64,17 @@ func (n *Node) Import(ctx context.Context, t *api.TunnelVolume, stream io.ReadWr
 	if err := n.catchUp(ctx, t.Epoch); err != nil {
 		return err
 	}
-	var s *step
-	n.mu.Lock()
-	if v := rowOf(n.orders, t.Key); v.Busy() && v.Operation.Id == t.Operation && v.Operation.Step == api.VolumeReceive {
-		s = n.steps[stepOf(v)]
-	}
-	n.mu.Unlock()
-	if s == nil {
+	now := n.loop.State()
+	op := rowOf(now.Orders, t.Key).GetOperation()
+	s := now.Steps[stepID{t.Operation, op.GetSeq(), api.VolumeReceive}.String()]
+	if s == nil || op.GetId() != t.Operation {
 		return errMovedOn
 	}
 	u := &upload{ctx, stream, make(chan error, 1)}
 	select {
-	case s.uploads <- u:
+	case s.Step.uploads <- u:
 		return <-u.result
-	case <-s.done:
+	case <-s.Done:
 		return errMovedOn
 	case <-ctx.Done():
 		return context.Cause(ctx)

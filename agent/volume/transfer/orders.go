@@ -21,6 +21,16 @@ func stepOf(v *api.Volume) stepID {
 	return stepID{v.Operation.GetId(), v.Operation.GetSeq(), v.Operation.GetStep()}
 }
 
+func (id stepID) String() string { return fmt.Sprint(id.operation, " ", id.seq, " ", id.step) }
+
+// allowed returns an error unless a row is at the step.
+func (id stepID) allowed(orders *api.VolumeOrders) error {
+	if id.rows(orders) == nil {
+		return errMovedOn
+	}
+	return nil
+}
+
 // rows returns the rows that are at the step.
 func (id stepID) rows(orders *api.VolumeOrders) (all []*api.Volume) {
 	for _, v := range orders.GetVolumes() {

@@ -40,12 +40,12 @@ func (n *Node) Serve(ctx context.Context, peer string, conn net.Conn) {
 		return // the target retries
 	}
 	refuse := func(err error) { _ = writeMessage(conn, final(copier.Stats{}, err)) } // likewise
-	ctx, v, s, end, err := n.admit(ctx, peer, r)
+	ctx, v, s, err := n.admit(ctx, peer, r)
 	if err != nil {
 		refuse(err)
 		return
 	}
-	defer end()
+	defer n.loop.End(s.activity)
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	j := job{Kind: send, Last: r.Step == api.VolumeLastPass}
 	j.Dir, err = n.cfg.Keeper.Folder(ctx, v, v.Generation)
@@ -73,32 +73,32 @@ func (n *Node) Serve(ctx context.Context, peer string, conn net.Conn) {
 // admit waits for orders that allow a request, and begins to serve it in place of an earlier attempt.
 func (n *Node) admit(
 	ctx context.Context, peer string, r request,
-) (during context.Context, v *api.Volume, s *serving, end func(), err error) {
-	s = &serving{activity: &activity{allowed: func(o *api.VolumeOrders) error {
+) (during context.Context, v *api.Volume, s *serving, err error) {
+	s = &serving{activity: &activity{Allowed: func(o *api.VolumeOrders) error {
 		_, err := servable(o, n.cfg.NodeID, peer, r)
 		return err
 	}}}
 	waiting, cancel := context.WithTimeout(ctx, ordersTimeout)
 	defer cancel()
-	n.await(waiting, func() bool {
-		if v, err = servable(n.orders, n.cfg.NodeID, peer, r); err != nil {
-			err = transient{err}
-			return false
+	if !n.loop.Await(waiting, func(now loopState) bool {
+		v, err = servable(now.Orders, n.cfg.NodeID, peer, r)
+		return err == nil
+	}) {
+		return nil, nil, nil, transient{err}
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if before := n.served[r]; before != nil {
+		if before.failure != nil {
+			return nil, nil, nil, before.failure
 		}
-		if before := n.served[r]; before != nil {
-			if err = before.failure; err != nil {
-				return true
-			}
-			before.cancel(nil)
-		}
-		if during, end, err = n.begin(ctx, s.activity); err != nil {
-			err = transient{err}
-			return true
-		}
-		n.served[r] = s
-		return true
-	})
-	return during, v, s, end, err
+		before.Cancel(nil)
+	}
+	if during, err = n.loop.Begin(ctx, s.activity); err != nil {
+		return nil, nil, nil, transient{err}
+	}
+	n.served[r] = s
+	return during, v, s, nil
 }
 
 // serveCheck responds with the size of a folder.

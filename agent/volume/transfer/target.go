@@ -11,7 +11,9 @@ import (
 
 	"orch/agent/volume"
 	"orch/agent/volume/copier"
+	"orch/agent/volume/follow"
 	"orch/engine/api"
+	"orch/internal/atomicfile"
 )
 
 // maxParallel is how many rows of an operation are copied at a time. It bounds the number of processes.
@@ -19,8 +21,9 @@ const maxParallel = 4
 
 // step is the work of a target in one step.
 type step struct {
-	uploads chan *upload  // takes the archive in the step receive
-	done    chan struct{} // closed when the work has ended or was stopped
+	name    string
+	rows    []*api.Volume
+	uploads chan *upload // takes the archive in the step receive
 }
 
 // row is the work for one row in one step. One goroutine at a time uses it.
@@ -43,49 +46,46 @@ func (r *row) work(mark string, err error) *api.VolumeWork {
 	return w
 }
 
-// start starts the work of a step; n.mu is held.
-func (n *Node) start(id stepID) {
-	ctx, end, err := n.begin(context.Background(), &activity{awaited: true, allowed: func(o *api.VolumeOrders) error {
-		if id.rows(o) == nil {
-			return errMovedOn
-		}
-		return nil
-	}})
-	if err != nil {
-		return // the agent is stopping
+// steps returns the steps that orders ask of this node as a target.
+func (n *Node) steps(orders *api.VolumeOrders) map[string]*activity {
+	all := map[string]*activity{}
+	for _, id := range stepsOf(orders, n.cfg.NodeID) {
+		s := &step{name: id.step, rows: id.rows(orders), uploads: make(chan *upload)}
+		all[id.String()] = &activity{Step: s, Allowed: id.allowed, Group: awaited}
 	}
-	s := &step{uploads: make(chan *upload), done: make(chan struct{})}
-	n.steps[id] = s
-	all := id.rows(n.orders)
-	go func() {
-		defer end()
-		defer close(s.done)
-		var outer, inner []*row
-		for _, v := range all {
-			switch r := (&row{Volume: v, started: time.Now()}); {
-			case n.isDone(v):
-			case isNested(v, all):
-				inner = append(inner, r)
-			default:
-				outer = append(outer, r)
-			}
+	return all
+}
+
+// doStep does the work of a step for each of its rows.
+func (n *Node) doStep(ctx context.Context, s *step) {
+	if ctx.Err() != nil {
+		return
+	}
+	var outer, inner []*row
+	for _, v := range s.rows {
+		switch r := (&row{Volume: v, started: time.Now()}); {
+		case n.isDone(v):
+		case isNested(v, s.rows):
+			inner = append(inner, r)
+		default:
+			outer = append(outer, r)
 		}
-		n.each(ctx, outer, func(ctx context.Context, r *row) *api.VolumeWork {
-			switch id.step {
-			case api.VolumeCheck:
-				return n.check(ctx, r)
-			case api.VolumePrepare:
-				return n.prepare(ctx, r)
-			case api.VolumeReceive:
-				return n.receive(ctx, r, s.uploads)
-			default:
-				return n.pass(ctx, r)
-			}
-		})
-		if id.step != api.VolumePrepare {
-			n.each(ctx, inner, func(_ context.Context, r *row) *api.VolumeWork { return nested(r, all) })
+	}
+	n.each(ctx, outer, func(ctx context.Context, r *row) *api.VolumeWork {
+		switch s.name {
+		case api.VolumeCheck:
+			return n.check(ctx, r)
+		case api.VolumePrepare:
+			return n.prepare(ctx, r)
+		case api.VolumeReceive:
+			return n.receive(ctx, r, s.uploads)
+		default:
+			return n.pass(ctx, r)
 		}
-	}()
+	})
+	if s.name != api.VolumePrepare {
+		n.each(ctx, inner, func(_ context.Context, r *row) *api.VolumeWork { return nested(r, s.rows) })
+	}
 }
 
 // each does the work of rows, of several at a time, and reports the results that do returns.
@@ -98,7 +98,11 @@ func (n *Node) each(ctx context.Context, rows []*row, do func(context.Context, *
 			defer func() { <-turns }()
 			r.started = time.Now()
 			if w := do(ctx, r); w != nil && ctx.Err() == nil {
-				n.save(r.Volume, w)
+				// A report is in the log sooner than a host can boot, so the file isn't synced.
+				if err := follow.Save(n.resultOf(r.Volume), w, atomicfile.WriteCache); err != nil {
+					n.cfg.Logger.Warn("cannot save the result of a copy; a restart would repeat it",
+						"volume", r.Id, "error", err)
+				}
 				n.cfg.Keeper.Ended(w)
 			}
 		})
@@ -110,7 +114,10 @@ func (n *Node) each(ctx context.Context, rows []*row, do func(context.Context, *
 func (n *Node) isDone(v *api.Volume) bool {
 	w := v.Operation.Work
 	if w.GetSeq() != v.Operation.Seq {
-		w = n.load(v)
+		w = &api.VolumeWork{}
+		if !follow.Load(n.resultOf(v), w) || w.Seq != v.Operation.Seq {
+			return false
+		}
 	}
 	if w != nil {
 		n.cfg.Keeper.Ended(w)

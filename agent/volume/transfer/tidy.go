@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,35 +14,25 @@ import (
 
 	"orch/agent/volume"
 	"orch/agent/volume/copier"
+	"orch/agent/volume/follow"
 	"orch/engine/api"
 )
 
-// tidyInterval is the pause before another attempt to remove what an operation has left.
-const tidyInterval = 10 * time.Second
-
-// tidy releases the claims of operations that have ended, until ctx ends.
-func (n *Node) tidy(ctx context.Context) {
-	var again <-chan time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.untidy.C():
-		case <-again:
-		}
-		if again = nil; !n.release(ctx, "") {
-			again = time.After(tidyInterval)
-		}
-	}
+// tidy forgets the requests and releases the claims of operations that have ended.
+func (n *Node) tidy(ctx context.Context) (complete bool) {
+	n.mu.Lock()
+	orders := n.loop.State().Orders
+	maps.DeleteFunc(n.served, func(r request, _ *serving) bool { return r.step().rows(orders) == nil })
+	n.mu.Unlock()
+	return n.release(ctx, "")
 }
 
 // release deletes the files of the operations that have ended or are committed, and undoes what failed ones wrote to
 // folders and external volumes. id limits that to one volume. It returns false if something is left to retry.
 func (n *Node) release(ctx context.Context, id string) (complete bool) {
-	entries, _ := os.ReadDir(n.cfg.Dir) // there is none before the first operation
 	complete = true
-	for _, e := range entries {
-		if err := n.releaseOne(ctx, filepath.Join(n.cfg.Dir, e.Name()), id); err != nil {
+	for _, folder := range follow.Paths(n.cfg.Dir) {
+		if err := n.releaseOne(ctx, folder, id); err != nil {
 			if complete = false; ctx.Err() == nil {
 				n.cfg.Logger.Warn("cannot remove what a failed move has written; retrying", "error", err)
 			}
@@ -59,21 +50,19 @@ func (n *Node) releaseOne(ctx context.Context, folder, id string) error {
 		return err
 	}
 	defer unlock()
-	n.mu.Lock()
-	orders, stopping := n.orders, n.orders.GetIndex() != n.applied
-	n.mu.Unlock()
-	if stopping { // follow wakes tidy when the work has stopped
+	now := n.loop.State()
+	if now.Withdrawn(awaited) != nil { // tidy runs again when that work has stopped
 		return nil
 	}
 	c, until, err := readClaim(folder)
 	if err != nil { // without a claim, nothing was written
 		needs := func(v *api.Volume) bool { return v.Busy() && n.folderOf(v) == folder }
-		if slices.ContainsFunc(orders.GetVolumes(), needs) {
+		if slices.ContainsFunc(now.Orders.GetVolumes(), needs) {
 			return nil
 		}
 		return os.RemoveAll(folder)
 	}
-	switch judge(orders, n.cfg.NodeID, c.row()) {
+	switch judge(now.Orders, n.cfg.NodeID, c.row()) {
 	case pending:
 		return nil
 	case undo:
