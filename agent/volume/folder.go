@@ -60,10 +60,10 @@ func (k *Keeper) find(ctx context.Context, row *api.Volume, generation uint64) (
 	}
 	found, err := list(ctx, s)
 	if row.Kind == api.VolumeExternal {
-		return s, at(found, row.Name()), err
+		return s, volumeorders.At(found, row.Name()), err
 	}
 	orders, _ := k.Orders()
-	return s, generationIn(k.rows(orders), found, row.Id, generation), err
+	return s, k.rows(orders).GenerationIn(found, row.Id, generation), err
 }
 
 // Create creates the volume that a row's operation brings to this node, unless it exists, and returns its folder. It

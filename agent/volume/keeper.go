@@ -136,6 +136,10 @@ func (k *Keeper) Rescan() {
 	}
 }
 
+func (k *Keeper) rows(orders *api.VolumeOrders) volumeorders.Rows {
+	return volumeorders.Rows{Node: k.cfg.NodeID, All: orders.GetVolumes()}
+}
+
 // store returns the runtime with a name, or nil.
 func (k *Keeper) store(name string) *store {
 	for _, s := range k.stores {

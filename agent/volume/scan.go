@@ -101,7 +101,7 @@ func (k *Keeper) holdings(ctx context.Context, s *store, r volumeorders.Rows) (a
 		all = append(all, h)
 	}
 	for i, v := range found {
-		if v.ID != "" && generationIn(r, found, v.ID, v.Generation) == &found[i] {
+		if v.ID != "" && r.GenerationIn(found, v.ID, v.Generation) == &found[i] {
 			if r.MayPurge(s.Name(), v.ID, v.Generation, v.Unowned) {
 				v.Folder = "" // it is held until the runtime has forgotten it, also if its files are gone
 			}
@@ -113,9 +113,9 @@ func (k *Keeper) holdings(ctx context.Context, s *store, r volumeorders.Rows) (a
 		if row.Runtime != s.Name() || volumeorders.IsManaged(row) && row.Former == "" && len(row.Formerly) == 0 {
 			continue
 		}
-		v := at(found, row.Name())
+		v := volumeorders.At(found, row.Name())
 		if volumeorders.IsManaged(row) {
-			v, _ = formerIn(r, found, row.Id, row.Generation)
+			v, _ = r.FormerIn(found, row.Id, row.Generation)
 		} else if row.Kind == api.VolumeFolder {
 			if v, err = folderOf(ctx, s, row); err != nil {
 				return nil, err

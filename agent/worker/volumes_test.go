@@ -9,6 +9,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/engine/api/volumeorders"
 )
 
 // guard implements worker.Volumes. The zero value admits all tasks.
@@ -70,7 +71,7 @@ func (r *rig) wantBlocked(id string) {
 
 func TestATaskWaitsForItsData(t *testing.T) {
 	bubble(t, func(r *rig) {
-		r.guard.refuse(task.Gone("web/db"))
+		r.guard.refuse(volumeorders.Gone("web/db"))
 		r.assign(true, as("a", withVolume), as("b"))
 		r.wantBlocked("a")
 		r.want("b", up, true, "")
@@ -89,7 +90,7 @@ func TestATaskWaitsForItsData(t *testing.T) {
 func TestAHeldTaskIsCheckedAgainBeforeItStarts(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.assign(true, as("a", withVolume, func(a *api.Assignment) { a.Hold = true }))
-		r.guard.refuse(task.Gone("web/db"))
+		r.guard.refuse(volumeorders.Gone("web/db"))
 		r.assign(false, as("a", withVolume))
 		r.wantBlocked("a")
 		r.assign(false, as("a", withVolume, func(a *api.Assignment) { a.Desired = stop }))
@@ -99,7 +100,7 @@ func TestAHeldTaskIsCheckedAgainBeforeItStarts(t *testing.T) {
 
 func TestARuntimeMayBlockATask(t *testing.T) {
 	bubble(t, func(r *rig) {
-		r.rt.prepare = errors.Join(errors.New("cannot prepare"), task.Gone("web/db"))
+		r.rt.prepare = errors.Join(errors.New("cannot prepare"), volumeorders.Gone("web/db"))
 		r.assign(true, as("a", withVolume))
 		r.wantBlocked("a")
 	})
@@ -126,7 +127,7 @@ func TestSidecarsAreGuardedWithTheGenerationsOfTheirTask(t *testing.T) {
 		if got := r.guard.asked["a#1/backup"]; got == nil || got.Generation("db") != 3 {
 			t.Fatalf("the guard saw %+v", got)
 		}
-		r.guard.refuse(task.Gone("web/db"))
+		r.guard.refuse(volumeorders.Gone("web/db"))
 		r.rt.exit("a#1/backup", 1)
 		r.settle(time.Minute)
 		if r.rt.done("start", "a#1/backup#2") > 0 {

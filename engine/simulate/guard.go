@@ -1,7 +1,7 @@
 package simulate
 
 import (
-	"fmt"
+	"time"
 
 	"orch/engine/api"
 	"orch/engine/api/volumeorders"
@@ -9,7 +9,7 @@ import (
 )
 
 // admit returns the copies that a task starts with, and creates new ones; or why the task must wait. A task that is
-// held gets none. It follows agent/volume/guard.go, which an engine can't import, with shorter wording.
+// held gets none.
 func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (all []Use, refusal string) {
 	if all = uses(v, t, task); len(all) == 0 {
 		return nil, ""
@@ -17,11 +17,14 @@ func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (
 	if a.keeper.orders == nil {
 		a.takeOrders(w)
 	}
-	for i, u := range all {
-		generation := t.Generations[u.ID]
-		all[i].Copy = a.copyFor(w, u, task.Runtime, generation)
-		if why := a.refuse(w, all[i], generation, t.Hold); why != "" {
-			return nil, fmt.Sprintf("volume %s %s", u.ID, why)
+	claims, err := a.guard(w, v, t, task, all).Admit()
+	if err != nil {
+		return nil, err.Error()
+	}
+	for _, u := range all { // Docker's runtime also refuses an unowned volume that has no row yet
+		c := a.copyFor(w, u, task.Runtime, t.Generations[u.ID])
+		if claim := claims[u.name]; c != nil && c.Unowned && c.ID == u.ID && !claim.Adopted && !claim.Incoming {
+			return nil, volumeorders.Unowned(u.ID, c.Name).Error()
 		}
 	}
 	if t.Hold {
@@ -54,38 +57,43 @@ func (a *agent) rows() volumeorders.Rows {
 	return volumeorders.Rows{Node: a.node, All: a.keeper.orders.GetVolumes()}
 }
 
-// refuse returns why a task can't have a mount, whose Copy is nil if it is absent; or "".
-func (a *agent) refuse(w *World, u Use, generation uint64, held bool) string {
-	rows := a.rows()
-	row, managed := rows.Current(u.ID), u.Kind == api.VolumeManaged
-	if row != nil && row.Kind != u.Kind && !row.Exists {
-		row = nil
+// guard returns the real agents' guard for a task, which looks at the simulated disk.
+func (a *agent) guard(w *World, v state.View, t *api.Task, task *api.TaskSpec, all []Use) volumeorders.Guard {
+	d := w.disk(a.host)
+	g := volumeorders.Guard{
+		Rows: a.rows(), Stack: v.Service(t.ServiceId).GetStack(), Spec: state.NamesOf(v, t).FillSpec(task),
+		Generations: t.Generations, Starting: !t.Hold,
+		ReplacedAt: func(id string, generation uint64) time.Time { return d.replaced.At(a.rows(), id, generation) },
+		List: func() (found []volumeorders.Volume, _ error) {
+			for _, c := range d.sorted() {
+				if c.runtime == task.Runtime {
+					found = append(found, volumeorders.Volume{
+						ID: c.ID, Generation: c.Generation, Unowned: c.Unowned, Place: c.Name, Folder: c.Name,
+					})
+				}
+			}
+			return found, nil
+		},
+		Folder: func(row *api.Volume) (*volumeorders.Volume, error) {
+			return &volumeorders.Volume{Place: row.Name(), Folder: row.Name()}, nil
+		},
+		Examine: func(row *api.Volume, found *volumeorders.Volume) (*api.HostVolume, error) {
+			if found == nil {
+				return nil, nil
+			}
+			at := location{locate(row.Kind, task.Runtime, row.Id, 0).runtime, found.Place}
+			return d.copies[at].held(row.Id, row.Kind, row.Runtime), nil
+		},
 	}
-	switch is := row != nil && (!managed || row.Generation == generation); {
-	case rows.Incoming(u.ID, generation) != nil && held:
-	case rows.Incoming(u.ID, generation) != nil:
-		return "is still being copied to this node"
-	case row != nil && row.Kind != u.Kind:
-		return "is recorded as " + row.Kind
-	case managed && !is && rows.Trashed(u.ID, generation) != nil:
-		return "is in the trash on this node"
-	case managed && !is && (row != nil || generation > 0):
-		return fmt.Sprintf("isn't at generation %d on this node", generation)
-	case managed && u.Copy != nil && (u.Copy.Unowned || u.Copy.ID == "") && !row.GetAdopted():
-		return "has no cluster's labels"
-	case !is:
-	case row.Outdated || !w.disk(a.host).replaced.At(rows, u.ID, generation).IsZero():
-		return "was replaced by another copy"
-	case isGone(row, u.Copy):
-		return fmt.Sprintf("is gone: put it back, or run `orch volume abandon %s --node %s`", u.ID, a.host)
+	for _, u := range all {
+		if u.Kind != api.VolumeFolder {
+			g.Volumes = append(g.Volumes, &api.VolumeSpec{Name: u.name, External: u.Kind == api.VolumeExternal})
+		}
 	}
-	return ""
+	return g
 }
 
 // isGone reports whether the data of a row isn't in a copy, which is nil if it is absent.
 func isGone(row *api.Volume, c *Copy) bool {
-	if c == nil {
-		return volumeorders.IsGone(row, nil)
-	}
 	return volumeorders.IsGone(row, c.held(row.Id, row.Kind, row.Runtime))
 }

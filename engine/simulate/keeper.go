@@ -180,7 +180,11 @@ func (a *agent) report(w *World) *api.VolumeReport {
 	return r
 }
 
+// held describes a copy, or returns nil if c is nil.
 func (c *Copy) held(id, kind, runtime string) *api.HostVolume {
+	if c == nil {
+		return nil
+	}
 	return &api.HostVolume{
 		Id: id, Kind: kind, Runtime: runtime, Place: c.Name, Generation: c.Generation, Mark: c.mark,
 		Empty: len(c.Writes) == 0, Unowned: c.Unowned, OnRemove: c.onRemove,

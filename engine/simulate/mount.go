@@ -15,6 +15,7 @@ type Use struct {
 	ReadOnly bool
 	Shared   bool // the playbook allows several writers
 	Copy     *Copy
+	name     string // of the volume in its stack, or the path of the folder
 }
 
 // uses returns the volumes and folders of a task, without their copies. It reads the mounts as an agent does, so it
@@ -36,7 +37,7 @@ func uses(v state.View, t *api.Task, task *api.TaskSpec) (all []Use) {
 			kind = api.VolumeExternal
 		}
 		id := api.VolumeID(svc.GetStack(), name)
-		all = append(all, Use{ID: id, Kind: kind, ReadOnly: m.ReadOnly, Shared: m.Shared})
+		all = append(all, Use{ID: id, Kind: kind, ReadOnly: m.ReadOnly, Shared: m.Shared, name: name})
 	}
 	return all
 }

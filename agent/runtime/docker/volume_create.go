@@ -12,6 +12,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/engine/api/volumeorders"
 )
 
 // ensureVolumes creates the missing volumes of t, as far as its claims allow that. It returns the names of all volumes
@@ -62,7 +63,7 @@ func (r *Runtime) ensureVolume(
 	defer unlock()
 	if claim.Former != "" {
 		if _, err = r.docker.VolumeInspect(ctx, claim.Former); absent(err) {
-			err = task.Gone(id)
+			err = volumeorders.Gone(id)
 		}
 		return claim.Former, err
 	}
@@ -84,7 +85,7 @@ func (r *Runtime) ensureVolume(
 		}
 	}
 	if claim.Exists {
-		return "", task.Gone(id)
+		return "", volumeorders.Gone(id)
 	}
 	stack, _, _ := strings.Cut(id, "/")
 	opts := volume.CreateOptions{
@@ -105,7 +106,7 @@ func (r *Runtime) ensureVolume(
 		case err != nil:
 			return "", err
 		case found.Unowned && opts.Name == name:
-			return "", task.Unowned(id, name)
+			return "", volumeorders.Unowned(id, name)
 		case found.ID == id && found.Generation == generation && !found.Unowned:
 			return is.Name, nil
 		}

@@ -16,6 +16,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/engine/api/volumeorders"
 )
 
 // volumeFolder returns the folder of a volume's generation: volumes/STACK/NAME for the first one, and
@@ -97,7 +98,7 @@ func (r *Runtime) ensureVolume(t *task.Task, v *api.VolumeSpec, l *launch) (stri
 	switch {
 	case !errors.Is(err, fs.ErrNotExist):
 	case claim.Exists:
-		return "", task.Gone(t.VolumeID(v.Name))
+		return "", volumeorders.Gone(t.VolumeID(v.Name))
 	default:
 		if err = r.createVolume(path, v.OnRemove); err == nil && v.Owner == "" {
 			err = l.chown(path)

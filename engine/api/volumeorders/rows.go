@@ -1,5 +1,5 @@
-// Package volumeorders answers an agent's questions about the rows in its VolumeOrders. It is pure, and the simulator's
-// agents use it too.
+// Package volumeorders answers an agent's questions about the rows in its VolumeOrders, such as whether a task may
+// start with the data on the node. It is pure, and the simulator's agents use it too.
 package volumeorders
 
 import (
