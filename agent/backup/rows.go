@@ -13,12 +13,7 @@ import (
 // row returns the row with a key from the node's orders for volumes, or nil.
 func (n *Node) row(key string) *api.Volume {
 	orders, _ := n.cfg.Keeper.Orders()
-	for _, row := range orders.GetVolumes() {
-		if row.Key() == key {
-			return row
-		}
-	}
-	return nil
+	return volumeorders.Rows{All: orders.GetVolumes()}.First(func(row *api.Volume) bool { return row.Key() == key })
 }
 
 // source returns the row whose data a run reads, and its folder. It fails unless this node has that very data: a backup

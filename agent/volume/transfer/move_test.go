@@ -254,7 +254,9 @@ func TestNewOrdersStopTheWork(t *testing.T) {
 		var writing atomic.Bool
 		source, target := newHosts(t, except(receive,
 			func(ctx context.Context, _ func(copier.Stats)) error {
-				writing.Store(true)
+				if writing.Swap(true) {
+					t.Error("two passes write at once")
+				}
 				defer writing.Store(false)
 				<-ctx.Done()
 				time.Sleep(time.Second)
@@ -268,6 +270,9 @@ func TestNewOrdersStopTheWork(t *testing.T) {
 		if target.order(row); !writing.Load() {
 			t.Fatal("the same orders have stopped the work")
 		}
+		source.order(data(api.VolumeCopy, 4))
+		target.order(data(api.VolumeCopy, 4))
+		synctest.Wait()
 		if target.order(); writing.Load() {
 			t.Error("it still writes")
 		}

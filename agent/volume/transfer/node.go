@@ -62,7 +62,8 @@ const awaited = "awaited"
 func New(cfg Config) *Node {
 	n := &Node{cfg: cfg, run: runProcess, served: map[request]*serving{}}
 	n.loop = follow.New(follow.Config[api.VolumeOrders, *step]{
-		Orders: cfg.Keeper.Orders, Steps: n.steps, Do: n.doStep, Tidy: n.tidy,
+		Orders: cfg.Keeper.Orders, Do: n.doStep, Tidy: n.tidy,
+		Steps: func(orders *api.VolumeOrders) map[string]*activity { return stepsOf(orders, cfg.NodeID) },
 	})
 	return n
 }

@@ -42,25 +42,26 @@ func (id stepID) rows(orders *api.VolumeOrders) (all []*api.Volume) {
 }
 
 // stepsOf returns the steps in which a node has work to do as the target.
-func stepsOf(orders *api.VolumeOrders, node string) (all []stepID) {
+func stepsOf(orders *api.VolumeOrders, node string) map[string]*activity {
+	all := map[string]*activity{}
 	for _, v := range orders.GetVolumes() {
-		if !v.Busy() || v.Operation.Target != node || v.Operation.Run != "" || slices.Contains(all, stepOf(v)) {
-			continue // package backup does the work of a run
+		op, id := v.Operation, stepOf(v)
+		if !v.Busy() || op.Target != node || op.Run != "" ||
+			op.Kind != api.OperationMove && op.Kind != api.OperationImport {
+			continue // package backup does the work of runs, and of the other kinds
 		}
-		if kind := v.Operation.Kind; kind != api.OperationMove && kind != api.OperationImport {
-			continue // their work is a BackupRun
-		}
-		switch v.Operation.Step {
-		case api.VolumeCheck, api.VolumeCopy, api.VolumeLastPass, api.VolumeReceive:
-			all = append(all, stepOf(v))
-		case api.VolumePrepare:
-			if v.Kind != api.VolumeManaged {
-				all = append(all, stepOf(v))
-			}
-		case api.VolumeRestoring, api.VolumeStop, api.VolumeStart, api.VolumeMonitor: // nothing is copied
+		if isServed(id.step) || id.step == api.VolumeReceive ||
+			id.step == api.VolumePrepare && v.Kind != api.VolumeManaged {
+			s := &step{name: id.step, rows: id.rows(orders), uploads: make(chan *upload)}
+			all[id.String()] = &activity{Step: s, Allowed: id.allowed, Group: awaited}
 		}
 	}
 	return all
+}
+
+// isServed reports whether the target of a move sends requests to the source in a step.
+func isServed(step string) bool {
+	return step == api.VolumeCheck || step == api.VolumeCopy || step == api.VolumeLastPass
 }
 
 // rowOf returns the row with a key, or nil.
@@ -81,7 +82,7 @@ func servable(orders *api.VolumeOrders, node, peer string, r request) (*api.Volu
 	switch op := v.GetOperation(); {
 	case !v.Busy() || v.NodeId != node || op.Kind != api.OperationMove || op.Id != r.Operation || op.Target != peer:
 		return nil, errors.New("it has no order to send this volume to this node")
-	case !slices.Contains([]string{api.VolumeCheck, api.VolumeCopy, api.VolumeLastPass}, r.Step):
+	case !isServed(r.Step):
 		return nil, fmt.Errorf("it sends nothing in step %q", r.Step)
 	case stepOf(v) != r.step():
 		return nil, fmt.Errorf("its orders are at step %s (%d), not at %s (%d)", op.Step, op.Seq, r.Step, r.Seq)

@@ -46,16 +46,6 @@ func (r *row) work(mark string, err error) *api.VolumeWork {
 	return w
 }
 
-// steps returns the steps that orders ask of this node as a target.
-func (n *Node) steps(orders *api.VolumeOrders) map[string]*activity {
-	all := map[string]*activity{}
-	for _, id := range stepsOf(orders, n.cfg.NodeID) {
-		s := &step{name: id.step, rows: id.rows(orders), uploads: make(chan *upload)}
-		all[id.String()] = &activity{Step: s, Allowed: id.allowed, Group: awaited}
-	}
-	return all
-}
-
 // doStep does the work of a step for each of its rows.
 func (n *Node) doStep(ctx context.Context, s *step) {
 	if ctx.Err() != nil {
