@@ -72,7 +72,8 @@ func TestUIOnHosts(t *testing.T) {
 
 	p.tour([]stop{{"", "/", "3 of 3 up"}})
 	w.Kill(lead)
-	p.shows("Node " + lead.Name + " is down")
+	p.shows("Node " + lead.Name)
+	p.shows("It has been down")
 	p.use(`#attention a[href="/service/blog/app"]`, "")
 	p.inspect("overview-lost")
 	p.emulate(phone, "dark")
@@ -83,7 +84,7 @@ func TestUIOnHosts(t *testing.T) {
 	p.reads("#problem", lead.Name)
 	p.inspect("service-lost")
 	p.tour([]stop{
-		{"nodes-lost", "/nodes", "down"}, {"node-lost", "/node/" + lead.Name, "is down"},
+		{"nodes-lost", "/nodes", "down"}, {"node-lost", "/node/" + lead.Name, "been down"},
 		{"", "/volumes", "blog/uploads"}, {"volume-lost", "/volume/blog/uploads", lead.Name}, {"", "/", "2 of 3 up"},
 	})
 

@@ -34,7 +34,8 @@ stack("shop", services = [db, every])`
 		out := f.on("n1", "ps") // it names the volume after reschedule_after
 		return strings.Count(out, "unreachable") == 2 && strings.Contains(out, "which holds volume")
 	})
-	f.doctor("n1").Finds(`service shop/db: it has no ready task: node "n2" is down`)
+	f.doctor("n1").Finds("As a result:\n    service shop/db: it has no ready task: node \"n2\" is down",
+		"orch: 1 problem")
 	f.start("n2")
 	f.eventually("they are back", func() bool {
 		out := f.on("n1", "ps")

@@ -11,7 +11,7 @@ import (
 // examineAddress adds the problem of a node that others try to reach at an address that it has lost.
 func examineAddress(n *api.Node, add func(Finding)) {
 	if problem := render.LostNodeAddress(n); problem != "" {
-		add(subject(KindNode, n.Name).finding(problem, render.AdvertiseHint))
+		add(subject(KindNode, n.Name).finding(CodeAddressLost, problem, render.AdvertiseHint))
 	}
 }
 
@@ -25,7 +25,8 @@ func examineOwnAddress(engine string, add func(Finding)) {
 	if f, err := datadir.Read(dir); err == nil && (f.ID == engine || engine == "") {
 		if problem := local.LostAddress(f); problem != "" {
 			name := f.Membership().GetName()
-			add(subject(KindNode, name).finding(problem, render.AdvertiseHint).called("engine " + name))
+			add(subject(KindNode, name).finding(CodeAddressLost, problem, render.AdvertiseHint).
+				called("engine " + name))
 		}
 	}
 }

@@ -33,6 +33,25 @@ func (p *clusterStatus) examineBackups(add func(Finding)) {
 		case st.Copy != "":
 			about += fmt.Sprintf(" (%s)", st.Copy)
 		}
-		add(subject(KindBackup, st.Subject).finding(st.Problem, st.Advice).called(about).withEngineAdvice())
+		add(subject(KindBackup, st.Subject).finding(CodeBackupUnhealthy, st.Problem, st.Advice).called(about).
+			withEngineAdvice().causedBy(p.backupCause(st)))
 	}
+}
+
+// backupCause returns the node of a backup's data, if the backup has only been late or failing since that went down.
+func (p *clusterStatus) backupCause(st *api.BackupStatus) Subject {
+	return p.downNode(func(n *api.Node) bool {
+		since := n.StatusSince.AsTime()
+		isExplained := st.State == api.BackupLate && st.LateAt.AsTime().After(since)
+		for _, r := range st.Runs {
+			if r.Outcome != api.OutcomeFailed {
+				continue
+			}
+			if r.NodeId != n.Id || r.EndedAt.AsTime().Before(since) {
+				return false
+			}
+			isExplained = isExplained || st.State == api.BackupFailing
+		}
+		return isExplained && n.Name == st.Node
+	})
 }

@@ -20,6 +20,7 @@ func (p *clusterStatus) examineCommits(add func(Finding)) {
 		advice = "a large release on a slow link only needs time; otherwise check the engines' disks, and the " +
 			"bandwidth and MTU between them"
 	}
-	add(subject(KindCluster, "").finding(fmt.Sprintf("changes are waiting, and the leader has committed nothing for %s",
-		p.info.CommitStall.AsDuration().Round(time.Second)), advice))
+	problem := fmt.Sprintf("changes are waiting, and the leader has committed nothing for %s",
+		p.info.CommitStall.AsDuration().Round(time.Second))
+	add(subject(KindCluster, "").finding(CodeCommitsStalled, problem, advice).criticalIf(true))
 }

@@ -1,4 +1,5 @@
 // Package doctor finds the problems of a cluster, each with the next step, for `orch doctor` and the web UI.
+// It alone words findings, judges their severity and folds consequences into their cause; callers only lay them out.
 // It only calls methods that viewers may call, and may be used from any goroutine.
 package doctor
 

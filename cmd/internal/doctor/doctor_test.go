@@ -72,7 +72,7 @@ func TestExamineCanSkipNetworks(t *testing.T) {
 		report, err := Examine(t.Context(), brokenCluster{}, options)
 		require.NoError(t, err)
 		for _, f := range report.Findings {
-			has = has || f.Advice == "`orch network check --from a`"
+			has = has || f.Code == CodeNetworkFailing
 		}
 		return has
 	}

@@ -13,11 +13,9 @@ import (
 // examine returns all problems, those of the cluster first.
 func (p *clusterStatus) examine() (all []Finding) {
 	add := func(f Finding) { all = append(all, f) }
-	cluster := subject(KindCluster, "")
 	if p.info.Leader == "" {
 		examineOwnAddress(p.info.NodeId, add)
-		add(cluster.finding("it has no leader: "+cmp.Or(p.info.Reason, "the reason isn't known"),
-			"start the engines that are down; only if they are lost for good, see `orch cluster recover --help`"))
+		add(NoLeader(p.info))
 	}
 	p.examineCommits(add)
 	for _, e := range p.info.Engines {
@@ -28,7 +26,9 @@ func (p *clusterStatus) examine() (all []Finding) {
 			if p.info.Autolock {
 				advice += ", and `orch cluster unlock` if it has restarted"
 			}
-			add(subject(KindNode, e.Name).finding("it can't be reached", advice).called("engine " + e.Name))
+			node := subject(KindNode, e.Name)
+			add(node.finding(CodeEngineUnreachable, "it can't be reached", advice).called("engine " + e.Name).
+				causedBy(node))
 		}
 	}
 	for _, n := range p.nodes {
@@ -46,7 +46,8 @@ func (p *clusterStatus) examine() (all []Finding) {
 		for _, v := range slices.Sorted(maps.Keys(versions)) {
 			text += fmt.Sprintf("; %s on %s", v, strings.Join(versions[v], ", "))
 		}
-		add(cluster.finding("they run different versions of orch: "+text[2:], "`orch upgrade`").called("nodes"))
+		add(subject(KindCluster, "").finding(CodeMixedVersions, "they run different versions of orch: "+text[2:],
+			"run `orch upgrade`").called("nodes"))
 	}
 	p.examineVolumes(add)
 	p.examineBackups(add)
@@ -56,15 +57,23 @@ func (p *clusterStatus) examine() (all []Finding) {
 	}
 	for _, r := range p.routes {
 		if c := r.Certificate; c.GetState() == api.CertificateFailing {
-			add(subject(KindRoute, r.Host).finding("its certificate can't be renewed: "+c.Reason,
-				"`orch route check "+r.Host+"`").withRemedy(RemedyRetryRoute))
+			add(subject(KindRoute, r.Host).finding(CodeCertificateNotRenewed,
+				"its certificate can't be renewed: "+c.Reason, "run `orch route check "+r.Host+"`").
+				withRemedy(RemedyRetryRoute))
 		}
 	}
 	for _, h := range p.webhooks {
 		if h.Error != "" {
-			add(subject(KindWebhook, h.Name).finding(h.Error, "`orch webhook test "+h.Name+"`").
+			add(subject(KindWebhook, h.Name).finding(CodeWebhookFailing, h.Error, "run `orch webhook test "+h.Name+"`").
 				withRemedy(RemedyTestWebhook))
 		}
 	}
-	return all
+	return fold(all)
+}
+
+// NoLeader returns the finding about a cluster that has no leader.
+func NoLeader(info *api.InfoResponse) Finding {
+	problem := "it has no leader: " + cmp.Or(info.Reason, "the reason isn't known")
+	advice := "start the engines that are down; only if they are lost for good, see `orch cluster recover --help`"
+	return subject(KindCluster, "").finding(CodeNoLeader, problem, advice).criticalIf(true)
 }

@@ -32,6 +32,8 @@ type clusterStatus struct {
 	failedReleases map[string]*api.Release
 	// hasSucceeded tells which of those stacks have an earlier release that succeeded.
 	hasSucceeded map[string]bool
+	// tasks has the wanted tasks of the services that have an outage, by service id.
+	tasks map[string][]*api.Task
 	// undrained has the tasks of the drained nodes that have volumes.
 	undrained []*api.Task
 	// orphans has the copies that nodes have come back with after their volumes were recovered.
@@ -80,6 +82,7 @@ func (p *clusterStatus) fetch(ctx context.Context, client clients.Cluster, optio
 	slices.SortFunc(p.nodes, func(a, b *api.Node) int { return cli.CompareIDs(a.Name, b.Name) })
 	if p.info.Leader != "" && !p.isStalled() { // only the leader can ask nodes
 		calls.Go(func() error { return p.fetchImages(ctx, client) })
+		calls.Go(func() error { return p.fetchTasks(ctx, client) })
 		calls.Go(func() error {
 			if !options.SkipNetworks {
 				p.network, p.networkError = checkNetworks(ctx, client, sample(p.nodes))

@@ -4,11 +4,26 @@ import "strings"
 
 // Finding is a problem. Its texts may hold what tasks or other operators wrote, so callers must escape them.
 type Finding struct {
-	// About names the subject for people, as in "service shop/web". Advice has its commands in backticks.
-	About, Problem, Advice string
-	Subject                Subject
+	Code     Code
+	Severity Severity // at least as high as that of each consequence
+	Subject  Subject
+	// About names the subject for people, as in "service shop/web".
+	About, Problem string
 	// Summary, if set, introduces the Problem of a failed release: what serves, and what became of the release.
 	Summary string
+	Fix
+	// Consequences has the findings that this one explains, the worst first. They have none of their own.
+	Consequences []Finding
+
+	cause Subject // the node or service whose outage explains this finding, if any
+}
+
+// Title returns the heading under which Problem is shown.
+func (f Finding) Title() string { return strings.TrimSuffix(f.About+": "+f.Summary, ": ") }
+
+// Fix is the next step for an operator.
+type Fix struct {
+	Advice string // with its commands in backticks
 	// Remedy is what one call of the API can do about the problem, if anything.
 	Remedy Remedy
 	// See is set if Advice only names a command that shows more about something, so that a link to that can replace it.
@@ -66,10 +81,22 @@ func subject(kind Kind, id string) Subject {
 	return s
 }
 
-// finding returns a problem of the subject.
-func (s Subject) finding(problem, advice string) Finding {
+// finding returns a warning about the subject.
+func (s Subject) finding(code Code, problem, advice string) Finding {
 	about := strings.TrimSpace(string(s.Kind) + " " + s.ID)
-	return Finding{About: about, Problem: problem, Advice: advice, Subject: s}
+	return Finding{Code: code, Subject: s, About: about, Problem: problem, Fix: Fix{Advice: advice}}
+}
+
+func (f Finding) criticalIf(isCritical bool) Finding {
+	if isCritical {
+		f.Severity = Critical
+	}
+	return f
+}
+
+func (f Finding) causedBy(cause Subject) Finding {
+	f.cause = cause
+	return f
 }
 
 func (f Finding) called(about string) Finding {
@@ -97,7 +124,7 @@ func (f Finding) withEngineAdvice() Finding {
 	case names("backup verify"):
 		f.Remedy = RemedyVerifyBackup
 	case names("volume recover"):
-		f.Remedy = RemedyRecoverVolume
+		f.Remedy, f.Severity = RemedyRecoverVolume, Critical
 	case f.Advice == "see `orch ps "+f.Subject.Stack+"`":
 		f.See = subject(KindStack, f.Subject.Stack)
 	case f.Advice == "see `orch volume ls`":

@@ -49,11 +49,11 @@ func (p *clusterStatus) examineImages(add func(Finding)) {
 		switch {
 		case len(listed.Releases) == 0 || len(lacking) == 0 || canWait:
 		case len(listed.Engines) > 0 || len(listed.Nodes) > 0:
-			add(s.finding("these engines lack a copy: "+strings.Join(lacking, ", "),
+			add(s.finding(CodeImageMissing, "these engines lack a copy: "+strings.Join(lacking, ", "),
 				"they fetch it by themselves; if this lasts, check their free disk space and `journalctl -u orch`").
 				called(about))
 		case isCurrent: // nothing brings back the image of an older release, and a rollback to it says so
-			add(s.finding("no engine or node that answers has it, so new tasks can't start",
+			add(s.finding(CodeImageMissing, "no engine or node that answers has it, so new tasks can't start",
 				"start the engines that are down, or build it again with `orch run --rebuild`").called(about))
 		}
 	}

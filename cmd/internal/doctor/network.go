@@ -53,8 +53,8 @@ func checkNetworks(ctx context.Context, client clients.Cluster, from []string) (
 // networks adds one problem for each node and kind of check that failed there.
 func (p *clusterStatus) networks(add func(Finding)) {
 	if p.networkError != nil {
-		add(subject(KindCluster, "").finding("its networks could not be checked: "+p.networkError.Error(),
-			"`orch network check`"))
+		add(subject(KindCluster, "").finding(CodeNetworkUnchecked,
+			"its networks could not be checked: "+p.networkError.Error(), "run `orch network check`"))
 	}
 	nodes := map[string]*api.Node{}
 	for _, n := range p.nodes {
@@ -80,8 +80,9 @@ func (p *clusterStatus) networks(add func(Finding)) {
 		if more := count[kind{f.Node, f.What}] - 1; more > 0 {
 			check += fmt.Sprintf(", and %d more", more)
 		}
-		add(subject(KindNode, f.Node).finding(fmt.Sprintf("a network check failed (%s): %s", check, f.Text),
-			"`orch network check --from "+f.Node+"`"))
+		problem := fmt.Sprintf("a network check failed (%s): %s", check, f.Text)
+		add(subject(KindNode, f.Node).finding(CodeNetworkFailing, problem,
+			"run `orch network check --from "+f.Node+"`"))
 	}
 }
 

@@ -12,37 +12,45 @@ import (
 // certificateLeft is how long before its end a node's certificate should have been renewed.
 const certificateLeft = 24 * time.Hour
 
+// NodeDown returns the finding about a node that is down, without its consequences.
+func NodeDown(n *api.Node) Finding {
+	problem := "it has been down for " + cli.Ago(n.StatusSince) + ": " + n.StatusReason
+	advice := "on its host, run `systemctl status orch`; `orch node rm " + n.Name + "` if it is gone for good"
+	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).criticalIf(true)
+}
+
 func (p *clusterStatus) node(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	if n.Status == api.NodeDown {
-		add(node.finding("it has been down for "+cli.Ago(n.StatusSince)+": "+n.StatusReason,
-			"on its host, run `systemctl status orch`; `orch node rm "+n.Name+"` if it is gone for good"))
+		add(NodeDown(n))
 		return // what it said about itself is old
 	}
 	examineAddress(n, add)
 	if why := p.unfit[n.Id]; why != "" {
-		add(node.finding(why, "`orch node inspect "+n.Name+"`").withLink(node))
+		add(node.finding(CodeEngineUnfit, why, "run `orch node inspect "+n.Name+"`").withLink(node))
 	}
 	f := n.Facts
 	for _, r := range f.GetRuntimes() {
 		if r.Name == api.RuntimeDocker && r.Error != "" && p.needsDocker() { // a host may do without
-			add(node.finding("Docker can't be used: "+r.Error, "on its host, run `systemctl status docker`"))
+			add(node.finding(CodeRuntimeUnusable, "Docker can't be used: "+r.Error,
+				"on its host, run `systemctl status docker`"))
 		}
 	}
 	if why := spec.Isolated(n); why != "" && p.needsDocker() {
-		add(node.finding("it can't connect to containers: "+why,
+		add(node.finding(CodeRuntimeUnusable, "it can't connect to containers: "+why,
 			`use health.cmd() and ports with mode = "host", or Docker Engine running as root`))
 	}
 	if spec.HasPodman(n) && p.needsDocker() {
-		add(node.finding("Podman is not supported: "+spec.PodmanLimits, "install Docker Engine"))
+		add(node.finding(CodeRuntimeUnusable, "Podman is not supported: "+spec.PodmanLimits, "install Docker Engine"))
 	}
 	for _, port := range f.GetPlane().GetClosed() {
-		add(node.finding(fmt.Sprintf("orch can't listen on the published port %d: %s", port.Port, port.Why),
+		add(node.finding(CodePortClosed,
+			fmt.Sprintf("orch can't listen on the published port %d: %s", port.Port, port.Why),
 			"stop the other program there, or publish another port"))
 	}
 	if until := f.GetCertificateUntil(); until != nil && until.AsTime().Before(p.now.Add(certificateLeft)) {
 		end := until.AsTime().Local().Format(time.DateTime)
-		add(node.finding("its certificate expires at "+end+" and wasn't renewed",
+		add(node.finding(CodeCertificateNotRenewed, "its certificate expires at "+end+" and wasn't renewed",
 			"on its host, run `journalctl -u orch`"))
 	}
 }

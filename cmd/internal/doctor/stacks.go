@@ -3,7 +3,6 @@ package doctor
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"connectrpc.com/connect"
@@ -46,7 +45,11 @@ func (p *clusterStatus) examineStack(s *api.StackStatus, add func(Finding)) {
 	hasFailed := isStuck || s.Failed && ended && !status.HasRecovered(s, p.failedReleases[s.Stack])
 	if hasFailed {
 		stack := subject(KindStack, s.Stack)
-		f := stack.finding(cmp.Or(s.Reason, "its newest release failed"), "`orch status "+s.Stack+"`").withLink(stack)
+		f := stack.finding(CodeReleaseFailed, cmp.Or(s.Reason, "its newest release failed"),
+			"run `orch status "+s.Stack+"`").withLink(stack).criticalIf(s.Outcome != api.OutcomeRolledBack)
+		if isStuck {
+			f.Code = CodeReleaseHalted
+		}
 		if a := status.AftermathOf(s); a != nil {
 			f.Summary, f.Problem = a.Summary(), cmp.Or(a.Reason, f.Problem)
 			f.Advice = "deploy the version that should run" // an operator may have aborted a good one
@@ -57,26 +60,19 @@ func (p *clusterStatus) examineStack(s *api.StackStatus, add func(Finding)) {
 		if p.hasSucceeded[s.Stack] {
 			f.Remedy = RemedyRollBackStack
 		}
-		add(f)
+		add(f.causedBy(releaseCause(s.Stack, p.failedReleases[s.Stack])))
 	}
 	for _, svc := range s.Services {
-		id := s.Stack + "/" + svc.Name
-		service := subject(KindService, id)
-		isRepeated := hasFailed && svc.Failed && svc.Ready >= svc.Want // its rollout failed, and it serves
-		if outage := status.Outage(s, svc, p.now); outage != "" && !isRepeated {
-			add(service.finding(outage, "`orch explain "+id+"`").withLink(service))
-		}
-		if svc.OnlyNode != "" {
-			problem := fmt.Sprintf("all of its %d tasks run on node %s, although other nodes could take some",
-				svc.Want, svc.OnlyNode)
-			add(service.finding(problem, "`orch rebalance "+s.Stack+"`").withRemedy(RemedyRebalance))
-		}
-		if svc.Warning != "" {
-			advice := "`orch service inspect " + id + "`"
-			if svc.Autoscale != nil {
-				advice += ", `orch service scaling " + id + "`"
-			}
-			add(service.finding(svc.Warning, advice).withLink(service))
+		p.examineService(s, svc, hasFailed, add)
+	}
+}
+
+// releaseCause returns the service that has made a release fail, or the zero value. r may be nil.
+func releaseCause(stack string, r *api.Release) Subject {
+	for _, step := range r.GetSteps() {
+		if step.State == api.StepFailed && !step.Skipped && !step.Tolerated {
+			return subject(KindService, stack+"/"+step.Service)
 		}
 	}
+	return Subject{}
 }

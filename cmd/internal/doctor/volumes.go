@@ -56,7 +56,11 @@ func (p *clusterStatus) examineVolumes(add func(Finding)) {
 	for _, v := range p.volumes {
 		onNode[v.Row.NodeId] = append(onNode[v.Row.NodeId], v)
 		if v.Problem != "" {
-			add(subject(KindVolume, v.Id).finding(v.Problem, v.Advice).withEngineAdvice())
+			f := subject(KindVolume, v.Id).finding(CodeVolumeUnusable, v.Problem, v.Advice).withEngineAdvice()
+			if v.Condition == api.VolumeUnreachable && !v.Row.Missing && !v.Row.Unowned && !v.Row.Outdated {
+				f.cause = subject(KindNode, v.Node)
+			}
+			add(f.criticalIf(v.Condition != api.VolumeUnowned))
 		}
 		if op := v.Row.Operation; op != nil && !operations[op.Id] {
 			operations[op.Id] = true
@@ -64,7 +68,7 @@ func (p *clusterStatus) examineVolumes(add func(Finding)) {
 		}
 	}
 	for _, v := range p.orphans {
-		add(subject(KindVolume, v.Id).finding(v.Problem, v.Advice))
+		add(subject(KindVolume, v.Id).finding(CodeVolumeOrphaned, v.Problem, v.Advice))
 	}
 	for _, n := range p.nodes {
 		if n.Status != api.NodeUp {
@@ -78,13 +82,13 @@ func (p *clusterStatus) examineVolumes(add func(Finding)) {
 			}
 		}
 		if len(holding) > 0 {
-			add(node.finding("it is draining, but tasks stay there for "+volumeList(holding),
+			add(node.finding(CodeDrainBlocked, "it is draining, but tasks stay there for "+volumeList(holding),
 				"`orch node drain "+n.Name+" --volumes` moves them; `orch node activate "+n.Name+"` ends the drain").
 				withRemedy(RemedyActivateNode))
 		}
 		if len(all) > 0 && !state.KnowsRows(n) {
-			add(node.finding("its orch is too old to notice if data goes missing from "+volumeList(all),
-				"`orch upgrade`"))
+			add(node.finding(CodeNodeOutdated,
+				"its orch is too old to notice if data goes missing from "+volumeList(all), "run `orch upgrade`"))
 		}
 	}
 }
@@ -95,16 +99,23 @@ func (p *clusterStatus) examineOperation(v *api.VolumeStatus, add func(Finding))
 	switch {
 	case volumeop.Of(op).Routine: // the state of its backups says what is wrong
 	case v.Row.Busy() && op.Wait != nil && !op.Committed():
-		add(volume.finding(fmt.Sprintf("its %s is waiting: %s", volumeop.Of(op).Noun, op.Wait.Reason),
+		add(volume.finding(CodeOperationWaiting,
+			fmt.Sprintf("its %s is waiting: %s", volumeop.Of(op).Noun, op.Wait.Reason),
 			fmt.Sprintf("`%s` cancels the %s", volumeop.CancelCommand(v.Row), volumeop.Of(op).Noun)).
 			withRemedy(RemedyCancelOperation))
 	case op.Outcome == api.OutcomeFailed && p.now.Sub(op.EndedAt.AsTime()) < failureNotice:
 		problem := fmt.Sprintf("its %s failed %s ago: %s", volumeop.Of(op).Noun, cli.Ago(op.EndedAt), op.Reason)
+		cause := p.downNode(func(n *api.Node) bool {
+			isNeeded := n.Id == op.Target || n.Id == op.Source && op.Kind == api.OperationMove && !op.Committed()
+			return isNeeded && !op.EndedAt.AsTime().Before(n.StatusSince.AsTime())
+		})
 		if stack := v.Row.Stack(); !op.Committed() {
 			advice, remedy := retryAdvice(v)
-			add(volume.finding(problem, advice).withRemedy(remedy))
+			add(volume.finding(CodeOperationFailed, problem, advice).withRemedy(remedy).causedBy(cause).
+				criticalIf(remedy == RemedyRecoverVolume))
 		} else if !p.hasConverged(stack) { // otherwise the tasks have recovered
-			add(volume.finding(problem, "`orch ps "+stack+"`").withLink(subject(KindStack, stack)))
+			add(volume.finding(CodeOperationFailed, problem, "run `orch ps "+stack+"`").
+				withLink(subject(KindStack, stack)).causedBy(cause))
 		}
 	}
 }

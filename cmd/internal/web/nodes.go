@@ -83,14 +83,3 @@ func (s *clusterState) nodeRole(n *api.Node) string {
 	}
 	return api.RoleName(n.Role)
 }
-
-// nodeDownNotice says since when and why a node is down, and what to do.
-func nodeDownNotice(n *api.Node) notice {
-	why := n.StatusReason
-	if n.StatusSince != nil {
-		why = "Since " + n.StatusSince.AsTime().Local().Format("Jan 2, 15:04") + ": " + why
-	}
-	return notice{Tone: bad, Title: link{Text: "Node " + n.Name + " is down"}, Text: []string{
-		why, "On its host, run `systemctl status orch`. If it is gone for good, run `orch node rm " + n.Name + "`.",
-	}}
-}

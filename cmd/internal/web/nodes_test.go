@@ -61,7 +61,7 @@ func TestNodeViews(t *testing.T) {
 	for path, all := range map[string][]string{
 		"/nodes":   {"4 CPUs", "activate-node", "1 task will move to other nodes: shop/web.1.", "volumes: shop/data"},
 		"/node/n1": {"disk=&lt;script", "/what-if?node=n1", "/volume/shop/data", "web.1%231", "% of 2 CPUs"},
-		"/node/n3": {"Node n3 is down", "&lt;script", "No tasks run here"},
+		"/node/n3": {"It has been down", "&lt;script", "No tasks run here"},
 	} {
 		_, text := b.get(path)
 		require.NotContains(t, text, "<script>a")

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/doctor"
@@ -14,7 +13,7 @@ import (
 )
 
 const (
-	// shownNotices is how many rollouts, and how many problems, the overview shows at first.
+	// shownNotices is how many rollouts, problems and consequences of each problem the overview shows at first.
 	shownNotices = 3
 	// askedRollouts is how many rollouts it chooses from. Each one takes a call for each frame.
 	askedRollouts = 12
@@ -48,7 +47,9 @@ func (s *session) attention(
 		})
 	})
 	problems := cs.problems(slices.DeleteFunc(slices.Clone(d.findings), func(f doctor.Finding) bool {
-		return hasNotice[f.Subject.ID] && cs.repeatsRollout(f) || cs.isOnlyStarting(f)
+		repeatsRollout := hasNotice[f.Subject.ID] && len(f.Consequences) == 0 &&
+			(f.Code == doctor.CodeReleaseHalted || f.Code == doctor.CodeServiceFailing)
+		return repeatsRollout || f.Severity == doctor.Transient || cs.isGone(f.Subject)
 	}))
 	if d.err != nil {
 		problems = append(problems, notice{
@@ -68,6 +69,7 @@ func (s *session) attention(
 	}
 	shown, _ := firstOf(problems, shownNotices, isFull, "")
 	for _, n := range shown {
+		n.Consequences, n.More = firstOf(n.Consequences, shownNotices, isFull, "/?all=attention")
 		items = append(items, n.element("problem:"+n.Title.Text))
 	}
 	items = append(items, calm...)
@@ -97,92 +99,38 @@ func (s *clusterState) openRollouts() (all []*api.Rollout) {
 	return all
 }
 
-// repeatsRollout reports whether a finding only says what the notice of a rollout says.
-func (s *clusterState) repeatsRollout(f doctor.Finding) bool {
-	switch f.Subject.Kind {
-	case doctor.KindStack:
-		outcome := s.stack(f.Subject.ID).GetOutcome()
-		return outcome == api.OutcomePaused || outcome == api.OutcomeNeedsOperator
-	case doctor.KindService:
-		return f.Problem == s.service(f.Subject.ID).GetReason()
-	default:
-		return false
-	}
-}
-
-// isOnlyStarting reports whether a finding is about a service that lacks ready tasks only because a release is starting
-// them.
-func (s *clusterState) isOnlyStarting(f doctor.Finding) bool {
-	svc := s.service(f.Subject.ID)
-	if f.Subject.Kind != doctor.KindService || svc == nil || f.Problem == svc.Warning || svc.Ready > 0 {
-		return false
-	}
-	return svc.Mode != api.ModeJob && s.stack(f.Subject.Stack).GetOutcome() == "" && toneOf(svc.State) == busy &&
-		!slices.ContainsFunc(s.tasks.Tasks, func(t *api.Task) bool {
-			return t.ServiceId == f.Subject.ID && urgency(taskBadge(t).Tone) < urgency(busy)
-		})
-}
-
-// problems returns a notice for each thing that has findings, the worst first. Nodes that are down and a lost leader
-// come from the cluster state, because these are the cases in which the doctor is slow.
+// problems returns a notice for each thing that has findings, the worst first. It adds a lost leader and the nodes that
+// are down if the doctor hasn't reported them yet, because these are the cases in which it is slow.
 func (s *clusterState) problems(findings []doctor.Finding) (all []notice) {
-	isOfCluster := func(f doctor.Finding) bool { return f.About == "cluster" }
-	if s.info.Leader == "" && !slices.ContainsFunc(findings, isOfCluster) {
-		all = append(all, notice{Tone: bad, Title: link{"Cluster", "/nodes"}, Text: []string{
-			"It has no leader: " + cmp.Or(s.info.Reason, "the reason isn't known"),
-		}})
-	}
-	isDown := map[string]bool{}
-	for _, n := range s.sortedNodes() {
-		if n.Status == api.NodeDown {
-			down := nodeDownNotice(n)
-			down.Title.Address = pathOf("node", n.Name)
-			all, isDown[n.Name] = append(all, down), true
+	ensure := func(f doctor.Finding) {
+		isSame := func(other doctor.Finding) bool { return other.Code == f.Code && other.Subject == f.Subject }
+		if !slices.ContainsFunc(findings, isSame) {
+			findings = slices.Insert(findings, 0, f)
 		}
+	}
+	for _, n := range slices.Backward(s.sortedNodes()) {
+		if n.Status == api.NodeDown {
+			ensure(doctor.NodeDown(n))
+		}
+	}
+	if s.info.Leader == "" {
+		ensure(doctor.NoLeader(s.info))
 	}
 	places := map[string]int{} // in all, by Finding.About
-	for _, f := range withReleasesAtServices(findings) {
-		if f.Subject.Kind == doctor.KindNode && isDown[f.Subject.ID] || s.isGone(f.Subject) {
-			continue
-		}
-		if _, ok := places[f.About]; !ok {
-			places[f.About] = len(all)
-			title := strings.TrimSuffix(capitalized(f.About)+": "+f.Summary, ": ")
-			all = append(all, notice{Tone: warn, Title: link{title, subjectAddress(f.Subject)}})
-		}
-		s.addFinding(&all[places[f.About]], f)
-	}
-	slices.SortStableFunc(all, func(a, b notice) int { return urgency(a.Tone) - urgency(b.Tone) })
-	return all
-}
-
-// withReleasesAtServices turns the finding about a failed release into a part of the one about the service that made it
-// fail, if there is one. Only its remedy remains, as the service's problem is the same and more recent.
-func withReleasesAtServices(findings []doctor.Finding) []doctor.Finding {
-	var all, remedies []doctor.Finding
 	for _, f := range findings {
-		cause := -1
-		if name, why, _ := strings.Cut(f.Problem, ": "); f.Subject.Kind == doctor.KindStack {
-			why, _, _ = strings.Cut(why, ";") // what follows counts the failures
-			id := spec.ServiceID(f.Subject.ID, name)
-			cause = slices.IndexFunc(findings, func(other doctor.Finding) bool {
-				return other.See.ID == id && strings.Contains(other.Problem, why)
-			})
+		if _, ok := places[f.About]; !ok {
+			places[f.About], all = len(all), append(all, notice{})
 		}
-		if cause < 0 {
-			all = append(all, f)
-		} else if f.Remedy != "" {
-			remedy := doctor.Finding{About: findings[cause].About, Subject: f.Subject, Remedy: f.Remedy}
-			remedies = append(remedies, remedy)
-		}
+		all[places[f.About]] = s.withFinding(all[places[f.About]], f)
 	}
-	return append(all, remedies...)
+	return urgentFirst(all, 0, func(n notice) tone { return n.Tone })
 }
 
-// addFinding adds a problem to a notice, with a button or else with advice.
-func (s *clusterState) addFinding(n *notice, f doctor.Finding) {
+// withFinding adds a finding to a notice, which may be empty, with a button or else with advice.
+func (s *clusterState) withFinding(n notice, f doctor.Finding) notice {
+	n.Title = link{capitalized(f.Title()), subjectAddress(f.Subject)}
 	n.Text = append(n.Text, capitalized(f.Problem))
-	if s.isOutage(f) {
+	if n.Tone = cmp.Or(n.Tone, warn); f.Severity == doctor.Critical {
 		n.Tone = bad
 	}
 	if f.Summary != "" {
@@ -193,30 +141,17 @@ func (s *clusterState) addFinding(n *notice, f doctor.Finding) {
 		b = remedy[0]
 	}
 	if b.Action == "" && b.Address == "" {
-		if advice := capitalized(f.Advice); strings.HasPrefix(advice, "`") && strings.Count(advice, "`") == 2 &&
-			strings.HasSuffix(advice, "`") {
-			n.Text = append(n.Text, "Run "+advice)
-		} else {
-			n.Text = append(n.Text, advice)
-		}
+		n.Text = append(n.Text, capitalized(f.Advice))
 	} else if !slices.ContainsFunc(n.Buttons, func(other offered) bool { return other.Label == b.Label }) {
 		n.Buttons = append(n.Buttons, b)
 	}
-}
-
-// isOutage reports whether a finding is about something that doesn't work, as opposed to a risk.
-func (s *clusterState) isOutage(f doctor.Finding) bool {
-	switch f.Subject.Kind {
-	case doctor.KindCluster:
-		return f.About == "cluster"
-	case doctor.KindStack:
-		return s.stack(f.Subject.ID).GetOutcome() != api.OutcomeRolledBack
-	case doctor.KindService:
-		svc := s.service(f.Subject.ID)
-		return toneOf(svc.GetState()) == bad || svc.GetWant() > 0 && svc.GetReady() == 0
-	default:
-		return f.Remedy == doctor.RemedyRecoverVolume
+	for _, c := range f.Consequences {
+		if c.Code == doctor.CodeReleaseFailed { // its service has the same reason in a more recent form
+			c.Problem = ""
+		}
+		n.Consequences = append(n.Consequences, s.withFinding(notice{}, c))
 	}
+	return n
 }
 
 // isGone reports whether a node, a stack or a service was removed after the examination.

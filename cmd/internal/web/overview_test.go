@@ -80,15 +80,17 @@ func TestOverviewAttention(t *testing.T) {
 		for i := range n {
 			id := fmt.Sprint("shop/v", i)
 			all = append(all, doctor.Finding{
-				About: "backup of " + id, Problem: "it is late", Advice: "`orch backup run`",
-				Remedy: doctor.RemedyRunBackup, Subject: doctor.Subject{Kind: doctor.KindBackup, ID: id},
+				About: "backup of " + id, Problem: "it is late",
+				Subject: doctor.Subject{Kind: doctor.KindBackup, ID: id},
+				Fix:     doctor.Fix{Advice: "run `orch backup run`", Remedy: doctor.RemedyRunBackup},
 			})
 		}
 		return all
 	}
-	about := func(kind doctor.Kind, id string) []doctor.Finding {
-		return []doctor.Finding{{About: id, Problem: "the doctor says", Subject: doctor.Subject{Kind: kind, ID: id}}}
-	}
+	down := doctor.NodeDown(&api.Node{Name: evil})
+	down.Consequences = late(5)
+	kill := func(s *clusterState) { s.nodes.Nodes[0].Status, s.nodes.Nodes[0].StatusReason = api.NodeDown, "lately" }
+	gone := doctor.Subject{Kind: doctor.KindStack, ID: "gone"}
 	for name, c := range map[string]struct {
 		spoil      func(*clusterState)
 		findings   []doctor.Finding
@@ -105,18 +107,14 @@ func TestOverviewAttention(t *testing.T) {
 		"no leader": {
 			spoil: func(s *clusterState) { s.info.Leader = "" }, has: "no leader", lacks: "Nothing needs you",
 		},
-		"down once": {
-			spoil:    func(s *clusterState) { s.nodes.Nodes[0].Status = api.NodeDown },
-			findings: about(doctor.KindNode, evil), has: "is down", lacks: "doctor says",
-		},
-		"starting": {findings: about(doctor.KindService, "shop/web"), lacks: "doctor says"},
-		"unplaced": {
-			spoil:    func(s *clusterState) { s.tasks.Tasks[0] = &api.Task{ServiceId: "shop/web"} },
-			findings: about(doctor.KindService, "shop/web"), has: "doctor says", lacks: "Nothing needs you",
-		},
-		"removed": {findings: about(doctor.KindStack, "gone"), lacks: "/stack/gone"},
-		"capped":  {findings: late(5), has: "Show 2 more", lacks: "shop/v3"},
-		"all":     {findings: late(5), isFull: true, has: "shop/v4", lacks: "more"},
+		"down since":   {spoil: kill, has: "lately", lacks: "Nothing needs you"},
+		"down once":    {spoil: kill, findings: []doctor.Finding{down}, has: "Show all 5", lacks: "lately"},
+		"consequences": {findings: []doctor.Finding{down}, isFull: true, has: `value="shop/v4"`, lacks: "Show all"},
+		"starting":     {findings: []doctor.Finding{{Severity: doctor.Transient}}, lacks: "notice"},
+		"critical":     {findings: []doctor.Finding{{Severity: doctor.Critical}}, has: "notice bad", lacks: "warn"},
+		"removed":      {findings: []doctor.Finding{{About: "stack gone", Subject: gone}}, lacks: "/stack/gone"},
+		"capped":       {findings: late(5), has: "Show 2 more", lacks: "shop/v3"},
+		"all":          {findings: late(5), isFull: true, has: "shop/v4", lacks: "more"},
 		"viewer": {
 			spoil: func(s *clusterState) { s.info.Role = api.RoleView }, findings: late(1),
 			has: "Run <code>orch backup run", lacks: "<form",
@@ -147,7 +145,9 @@ func TestOverviewShowsAPausedRolloutOnce(t *testing.T) {
 	s, cs := overviewState(t, unknownRollouts{newFake(1)})
 	cs.stacks[0].Outcome = api.OutcomePaused
 	cs.service("shop/web").Rollout = &api.Rollout{ServiceId: "shop/web", Outcome: api.OutcomePaused}
-	paused := doctor.Finding{About: "stack shop", Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"}}
+	paused := doctor.Finding{
+		Code: doctor.CodeReleaseHalted, Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
+	}
 	e := s.attention(t.Context(), cs, diagnosis{at: time.Now(), findings: []doctor.Finding{paused}}, nil, false)
 	require.Len(t, e.Items, 1)
 	require.Equal(t, "rollout:shop/web", e.Items[0].ID)
@@ -158,17 +158,15 @@ func TestOverviewShowsAFailedServiceOnce(t *testing.T) {
 	_, cs := overviewState(t, newFake(1))
 	web := doctor.Subject{Kind: doctor.KindService, ID: "shop/web"}
 	all := cs.problems([]doctor.Finding{{
-		About: "stack shop", Problem: "web: no database; failed 5 times", Remedy: doctor.RemedyRollBackStack,
-		Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
-	}, {
-		About: "service shop/web", Problem: "no ready task: no database; failed 8 times", Subject: web, See: web,
+		Problem: "it has no database", Subject: web, Fix: doctor.Fix{See: web}, Consequences: []doctor.Finding{{
+			Code: doctor.CodeReleaseFailed, Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
+			Problem: "web: no database", Fix: doctor.Fix{Remedy: doctor.RemedyRollBackStack},
+		}},
 	}})
 	require.Len(t, all, 1)
-	var links []link
-	for _, b := range all[0].Buttons {
-		links = append(links, link{b.Label, b.Address})
-	}
-	require.Equal(t, []link{{"Details", "/service/shop/web"}, {"Review and roll back", "/stack/shop"}}, links)
+	text := all[0].element("n").Render()
+	require.Equal(t, 1, strings.Count(text, "no database"))
+	require.Regexp(t, `(?s)"/service/shop/web">Details.*"/stack/shop">Review and roll back`, text)
 }
 
 func TestPagesSayOnceWhatServesAfterARollback(t *testing.T) {
@@ -266,7 +264,7 @@ func (c *adminCluster) TestWebhook(
 func TestRemedies(t *testing.T) {
 	c := newAdminCluster()
 	apply := func(remedy doctor.Remedy, subject doctor.Subject) (string, error) {
-		b := remedyButton(doctor.Finding{Remedy: remedy, Subject: subject})
+		b := remedyButton(doctor.Finding{Fix: doctor.Fix{Remedy: remedy}, Subject: subject})
 		form := url.Values{}
 		for name, value := range b.Fields {
 			form.Set(name, value)

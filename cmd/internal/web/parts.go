@@ -43,6 +43,9 @@ type notice struct {
 	Text       []string
 	Comparison *comparison // what the decision about a canary is based on
 	Buttons    []offered
+	// Consequences are shown inside the notice, and More leads to those that are left out.
+	Consequences []notice
+	More         link
 }
 
 // element returns nil for the zero value.

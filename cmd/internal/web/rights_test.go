@@ -119,14 +119,12 @@ func TestRemediesAreOfferedToThoseWhoMayApplyThem(t *testing.T) {
 		doctor.RemedyRebalance: "|| rebalance",
 	} {
 		cs := &clusterState{}
-		f := doctor.Finding{Remedy: remedy, Subject: doctor.Subject{ID: "shop/data", Stack: "shop"}}
+		f := doctor.Finding{Fix: doctor.Fix{Remedy: remedy}, Subject: doctor.Subject{ID: "shop/data", Stack: "shop"}}
 		if remedy == doctor.RemedyRollBackStack {
 			f.Subject.ID = "shop"
 		}
 		checkOffers(t, cs, want, func() string {
-			n := notice{Tone: warn}
-			cs.addFinding(&n, f)
-			return n.element("n").Render()
+			return cs.withFinding(notice{}, f).element("n").Render()
 		})
 	}
 }

@@ -42,10 +42,7 @@ how clients reach hostnames.`,
 			}
 			printInherited(cmd.OutOrStdout(), report.Inherited)
 			for _, f := range report.Findings {
-				if f.Summary != "" {
-					f.Problem = f.Summary + ": " + f.Problem
-				}
-				fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n    %s\n", f.About, term.Line(f.Problem), term.Line(f.Advice))
+				printFinding(cmd.OutOrStdout(), f, "")
 			}
 			if len(report.Findings) > 0 {
 				return cli.Exit(1, "orch: "+cli.Counted(len(report.Findings), "problem"))
@@ -55,6 +52,18 @@ how clients reach hostnames.`,
 				cli.Counted(report.Stacks, "stack"))
 			return nil
 		}),
+	}
+}
+
+// printFinding prints a finding with its fix, and its consequences below it.
+func printFinding(w io.Writer, f doctor.Finding, indent string) {
+	fmt.Fprintf(w, "%s%s: %s\n%[1]s    %[4]s\n", indent, term.Line(f.Title()), term.Line(f.Problem),
+		term.Line(f.Advice))
+	if len(f.Consequences) > 0 {
+		fmt.Fprintln(w, "  As a result:")
+	}
+	for _, c := range f.Consequences {
+		printFinding(w, c, "    ")
 	}
 }
 

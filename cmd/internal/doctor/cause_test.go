@@ -1,0 +1,154 @@
+package doctor
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+	"orch/engine/backup"
+	"orch/engine/control/status"
+	"orch/engine/simulate"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+	"orch/engine/volume"
+)
+
+// withDeadNode returns a simulated cluster three hours after its engine c has died. That has a database with a volume
+// and backups, a task of a global service, and a replica that fits nowhere else. fault happens while c is still up.
+func withDeadNode(t *testing.T, fault func(*simulate.World)) *clusterStatus {
+	w, p, hour := simulate.New(), healthy(), simulate.Duration(time.Hour)
+	for _, id := range []string{"a", "b", "c"} {
+		require.NoError(t, w.NodeUp(&api.Node{Id: id}))
+	}
+	require.NoError(t, w.AddTarget("offsite", time.Hour))
+	task := func(image string, mounts ...*api.Mount) *api.TaskSpec {
+		return &api.TaskSpec{Runtime: api.RuntimeDocker, Image: image, Mounts: mounts}
+	}
+	_, err := w.Apply(&api.StackSpec{Name: "shop", Services: []*api.ServiceSpec{{
+		Name: "db", Mode: api.ModeReplicated, Replicas: 1,
+		Task:      task("db", &api.Mount{Type: "volume", Source: "data", Target: "/data"}),
+		Placement: &api.Placement{Constraints: []string{"node.hostname == c"}},
+	}, {
+		Name: "log", Mode: api.ModeGlobal, Task: task("log"),
+	}, {
+		Name: "web", Mode: api.ModeReplicated, Replicas: 3, Task: task("web"), Placement: &api.Placement{MaxPerNode: 1},
+	}}, Volumes: []*api.VolumeSpec{{Name: "data", Backup: &api.BackupSpec{
+		Target: "offsite", Every: hour, Timeout: hour, Keep: &api.BackupKeep{Hourly: 24},
+		Consistency: api.ConsistencyLive, Service: "db", MaxPause: simulate.Duration(time.Minute),
+	}}}}, "run")
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Minute))
+	if fault != nil {
+		fault(w)
+	}
+	require.NoError(t, w.Advance(70*time.Minute))
+	require.NoError(t, w.NodeDown("c"))
+	require.NoError(t, w.Advance(3*time.Hour))
+
+	v := w.State.View()
+	p.now, p.nodes, p.info.Engines[2].State = w.Now, v.Nodes(), api.EngineUnreachable
+	p.stacks, p.backups = []*api.StackStatus{status.Stack(v, "shop", w.Now)}, backup.Statuses(v, w.Now, "shop")
+	p.network = []*api.Finding{{Node: "c", What: api.CheckNode}, {Node: "a", Peer: "c", What: api.CheckMesh}}
+	row := v.Volumes()[0]
+	d := volume.Diagnose(v, row)
+	p.volumes = []*api.VolumeStatus{
+		{Id: row.Id, Node: row.NodeName, Row: row, Condition: d.Condition, Problem: d.Problem, Advice: d.Advice},
+	}
+	p.tasks = map[string][]*api.Task{}
+	for _, task := range v.Tasks() {
+		if state.Wanted(task) {
+			known := phrase.Worded(status.Known(task, v.Node(task.NodeId)))
+			p.tasks[task.ServiceId] = append(p.tasks[task.ServiceId], known)
+		}
+	}
+	return p
+}
+
+func abouts(findings []Finding) (all []string) {
+	for _, f := range findings {
+		all = append(all, f.About)
+	}
+	return all
+}
+
+func TestADeadNodeIsOneFinding(t *testing.T) {
+	p := withDeadNode(t, nil)
+	p.info.Autolock = true
+	all := p.examine()
+	require.Equal(t, []string{"node c"}, abouts(all))
+	require.Equal(t, Critical, all[0].Severity)
+	of := all[0].Consequences
+	require.Equal(t, []string{
+		"service shop/db", "volume shop/data", "backup of shop/data", "service shop/log", "service shop/web",
+		"engine c",
+	}, abouts(of))
+	require.Equal(t, RemedyRecoverVolume, of[1].Remedy)
+	require.Contains(t, of[5].Advice, "orch cluster unlock")
+}
+
+func TestADeadNodeHidesNoOtherFault(t *testing.T) {
+	for _, c := range []struct {
+		about  string
+		before func(*simulate.World)
+		after  func(*clusterStatus)
+	}{
+		{about: "backup of shop/data", before: func(w *simulate.World) { w.TargetFault("offsite", "full") }},
+		{about: "backup of shop/data", after: func(p *clusterStatus) { p.backups[0].State = api.BackupRefuted }},
+		{about: "service shop/log", before: func(w *simulate.World) { w.SetReady("shop/log.a#1", false) }},
+		{about: "service shop/db", before: func(w *simulate.World) {
+			w.Break("db", "no config", -1, -1)
+			w.End("shop/db.1#1", "no config")
+		}},
+		{about: "service shop/web", after: func(p *clusterStatus) { // the replacement can't start
+			p.tasks["shop/web"] = append(p.tasks["shop/web"], &api.Task{NodeId: "a", Failures: 1})
+		}},
+		{about: "service shop/db", after: func(p *clusterStatus) { p.stacks[0].Services[0].Warning = "an alert" }},
+		{about: "volume shop/data", after: func(p *clusterStatus) { p.volumes[0].Row = &api.Volume{Missing: true} }},
+		{about: "engine c", after: func(p *clusterStatus) { p.info.Engines[2].Damage = "torn" }},
+		{about: "node a", after: func(p *clusterStatus) { p.network[1].Peer = "b" }},
+		{about: "route shop.test", after: func(p *clusterStatus) {
+			p.routes[0].Certificate.State = api.CertificateFailing
+		}},
+		{about: "stack shop", after: func(p *clusterStatus) {
+			failRelease(p, &api.ReleaseStep{Service: "db", State: api.StepFailed})
+		}},
+	} {
+		p := withDeadNode(t, c.before)
+		if c.after != nil {
+			c.after(p)
+		}
+		require.ElementsMatch(t, []string{"node c", c.about}, abouts(p.examine()))
+	}
+}
+
+func TestADeadNodeExplainsAFailedMoveButNotAFailedRecovery(t *testing.T) {
+	for kind, want := range map[string]int{api.OperationMove: 1, api.OperationRecover: 2} {
+		p := withDeadNode(t, nil)
+		p.volumes[0].Row = &api.Volume{Operation: &api.VolumeOperation{
+			Kind: kind, Source: "c", Target: "a", Outcome: api.OutcomeFailed, EndedAt: p.nodes[2].StatusSince,
+		}}
+		require.Len(t, p.examine(), want, kind)
+	}
+}
+
+func TestAFindingIsAsSevereAsItsConsequence(t *testing.T) {
+	p := healthy()
+	p.stacks[0].Services[0] = &api.ServiceStatus{Name: "web", Want: 2, Ready: 1, State: api.ServiceDegraded}
+	require.Equal(t, Warning, p.examine()[0].Severity)
+	failRelease(p, &api.ReleaseStep{Service: "web", State: api.StepFailed})
+	all := p.examine()
+	require.Equal(t, []string{"service shop/web"}, abouts(all))
+	require.Equal(t, []string{"stack shop"}, abouts(all[0].Consequences))
+	require.Equal(t, Critical, all[0].Severity)
+}
+
+func TestAStartingServiceIsTransientUnlessItIsUnplaced(t *testing.T) {
+	for node, want := range map[string]Severity{"a": Transient, "": Critical} {
+		p := healthy()
+		p.stacks[0].Services[0] = &api.ServiceStatus{Name: "web", Want: 1}
+		p.tasks = map[string][]*api.Task{"shop/web": {{NodeId: node}}}
+		require.Equal(t, want, p.examine()[0].Severity)
+	}
+}

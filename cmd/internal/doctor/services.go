@@ -1,0 +1,105 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"connectrpc.com/connect"
+	"golang.org/x/sync/errgroup"
+
+	"orch/cmd/internal/clients"
+	"orch/engine/api"
+	"orch/engine/control/status"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// fetchTasks gets the tasks of the services that have an outage. It ignores errors: without its tasks, a service's
+// finding is neither folded nor transient.
+func (p *clusterStatus) fetchTasks(ctx context.Context, client clients.Cluster) error {
+	var mu sync.Mutex
+	var calls errgroup.Group
+	calls.SetLimit(8)
+	p.tasks = map[string][]*api.Task{}
+	for _, s := range p.stacks {
+		for _, svc := range s.Services {
+			if status.Outage(s, svc, p.now) == "" {
+				continue
+			}
+			calls.Go(func() error {
+				id := spec.ServiceID(s.Stack, svc.Name)
+				if r, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Service: id})); err == nil {
+					mu.Lock()
+					defer mu.Unlock()
+					p.tasks[id] = slices.DeleteFunc(r.Msg.Tasks, func(t *api.Task) bool { return !state.Wanted(t) })
+				}
+				return nil
+			})
+		}
+	}
+	return calls.Wait()
+}
+
+// examineService adds what is wrong with a service now. hasFailed tells whether the stack's release has a finding.
+func (p *clusterStatus) examineService(s *api.StackStatus, svc *api.ServiceStatus, hasFailed bool, add func(Finding)) {
+	id := spec.ServiceID(s.Stack, svc.Name)
+	service := subject(KindService, id)
+	isFailing := svc.State == api.ServiceFailing || svc.State == api.ServiceFailed
+	isRepeated := hasFailed && svc.Failed && svc.Ready >= svc.Want // its rollout failed, and it serves
+	if outage := status.Outage(s, svc, p.now); outage != "" && !isRepeated {
+		f := service.finding(CodeServiceUnready, outage, "run `orch explain "+id+"`").withLink(service).
+			criticalIf(isFailing || svc.Want > 0 && svc.Ready == 0)
+		tasks, isKnown := p.tasks[id]
+		if svc.Failed && svc.Ready > 0 && svc.Mode != api.ModeJob {
+			f.Code = CodeServiceFailing
+		} else if isKnown && s.Outcome == "" && isOnlyStarting(svc, tasks) {
+			f.Severity = Transient
+		}
+		add(f.causedBy(p.outageCause(svc, tasks)))
+	}
+	if svc.OnlyNode != "" {
+		problem := fmt.Sprintf("all of its %d tasks run on node %s, although other nodes could take some",
+			svc.Want, svc.OnlyNode)
+		add(service.finding(CodeServiceOnOneNode, problem, "run `orch rebalance "+s.Stack+"`").
+			withRemedy(RemedyRebalance))
+	}
+	if svc.Warning != "" {
+		advice := "run `orch service inspect " + id + "`"
+		if svc.Autoscale != nil {
+			advice += ", `orch service scaling " + id + "`"
+		}
+		add(service.finding(CodeServiceWarning, svc.Warning, advice).withLink(service).criticalIf(isFailing))
+	}
+}
+
+// isOnlyStarting reports whether a service has no ready task only because its tasks are still starting.
+func isOnlyStarting(svc *api.ServiceStatus, tasks []*api.Task) bool {
+	isInTrouble := func(t *api.Task) bool { return t.Unreachable || t.Failures > 0 || t.NodeId == "" }
+	return svc.Mode != api.ModeJob && svc.Ready == 0 && !svc.Failed && svc.State != api.ServiceRollingBack &&
+		!slices.ContainsFunc(tasks, isInTrouble)
+}
+
+// outageCause returns a node that is down, if all tasks that a service lacks are on such nodes and none has a fault of
+// its own. The service's reason doesn't tell, because it only describes the first task that isn't ready.
+func (p *clusterStatus) outageCause(svc *api.ServiceStatus, tasks []*api.Task) (cause Subject) {
+	explained := map[string]bool{} // the slots that serve, or have a task on a node that is down
+	for _, t := range tasks {
+		switch {
+		case state.Ready(t):
+			explained[t.SlotId] = true
+		case t.Failures > 0 && t.Status.GetReadySince() == nil, t.Status.GetMessage() != "":
+			return Subject{}
+		case t.Unreachable:
+			if node := p.downNode(func(n *api.Node) bool { return n.Id == t.NodeId }); node != (Subject{}) {
+				explained[t.SlotId], cause = true, cmp.Or(cause, node)
+			}
+		}
+	}
+	if len(explained) < int(svc.Want) || svc.Failed && svc.State != api.OutcomeRolledBack {
+		return Subject{}
+	}
+	return cause
+}
