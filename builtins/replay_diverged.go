@@ -18,15 +18,18 @@ type ErrDiverged struct {
 }
 
 // Error implements error.
-func (e *ErrDiverged) Error() string {
+func (e *ErrDiverged) Error() string { return fmt.Sprintf("the strategy has diverged at op %d", e.Op) }
+
+// Explain returns the error with both ops, as call writes them, and with what an operator can do.
+func (e *ErrDiverged) Explain(call func(*api.Op) string) string {
 	where, does := "", "it returns"
 	if e.Asked != nil {
-		where, does = " ("+e.Asked.Origin+")", "it asks for "+OpText(e.Asked)
+		where, does = " ("+e.Asked.Origin+")", "it asks for "+call(e.Asked)
 	}
-	return fmt.Sprintf("the strategy has diverged at op %d%s: %s where the journal has %s; "+
+	return fmt.Sprintf("%v%s: %s where the journal has %s; "+
 		"a strategy must repeat its earlier steps exactly. "+
 		"End the rollout with `orch rollout abort %s`, or restart it with `orch rollout retry %[5]s`",
-		e.Op, where, does, OpText(e.Was), e.service)
+		e, where, does, call(e.Was), e.service)
 }
 
 func (p *Replay) diverged(op, was *api.Op) error {

@@ -21,3 +21,12 @@ func First(n int, words []string) string {
 	}
 	return strings.Join(words, ", ")
 }
+
+// FirstFew lists some names, and counts the rest.
+func FirstFew(names []string) string {
+	const shown = 3
+	if len(names) > shown+1 {
+		return First(shown, names)
+	}
+	return List(names)
+}

@@ -3,8 +3,8 @@ package eval
 import (
 	"testing"
 
-	"orch/builtins"
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 )
 
 // TestCoverageChangesNothing: with coverage, strategies result in the same ops and
@@ -21,7 +21,7 @@ func TestCoverageChangesNothing(t *testing.T) {
 			t.Fatalf("%v: %v", l, err)
 		}
 		for i, op := range a.q.Journal {
-			if was := b.q.Journal[i]; builtins.OpText(op) != builtins.OpText(was) || op.Origin != was.Origin {
+			if was := b.q.Journal[i]; rollout.Call(op) != rollout.Call(was) || op.Origin != was.Origin {
 				t.Fatalf("%v: op %d is %v, not %v", l, i, op, was)
 			}
 		}

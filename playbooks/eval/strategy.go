@@ -217,7 +217,7 @@ func (m *strategyModule) failure(err error, run *builtins.Run, replay *builtins.
 	var raised *starlark.EvalError
 	switch {
 	case errors.As(err, &diverged):
-		found = append(found, Diagnostic{Severity: "error", Message: diverged.Error()})
+		found = append(found, Diagnostic{Severity: "error", Message: diverged.Explain(rollout.Call)})
 	case err != nil && !errors.As(err, &raised):
 		found = append(found, at(fn.Position(), err.Error()))
 	case errors.Is(err, builtins.ErrReported), errors.Is(err, builtins.ErrTooMany),

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"pgregory.net/rapid"
 
-	"orch/builtins"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 )
@@ -100,7 +99,7 @@ func (f *fakeEngine) play(s rollout.Strategy, ok func(n int, op *api.Op) bool) e
 func (f *fakeEngine) text() string {
 	var lines []string
 	for _, op := range f.q.Journal[1:] {
-		line := builtins.OpText(op)
+		line := rollout.Call(op)
 		if !op.Ok {
 			line += " no"
 		}
@@ -591,7 +590,7 @@ func TestLibrary(t *testing.T) {
 			}
 			f.q.Journal = all[:i]
 			op, err := s.Next(f.q)
-			if err != nil || builtins.OpText(op) != builtins.OpText(all[i]) || op.Origin != all[i].Origin {
+			if err != nil || rollout.Call(op) != rollout.Call(all[i]) || op.Origin != all[i].Origin {
 				rt.Fatalf("%v: op %d is %v, %v; it was %v", libraryCases[n], i, op, err, all[i])
 			}
 		}
@@ -620,7 +619,7 @@ func TestLibraryStops(t *testing.T) {
 			}
 			last := g.q.Journal[len(g.q.Journal)-1]
 			if last.Kind != "fail" || !strings.Contains(last.Text, op.Kind+" was not ok") || len(g.q.Journal) != i+2 {
-				t.Errorf("%v: after op %d, %s, it did\n%s", l, i, builtins.OpText(op), g.text())
+				t.Errorf("%v: after op %d, %s, it did\n%s", l, i, rollout.Call(op), g.text())
 			}
 		}
 	}

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
-
-	"orch/internal/prose"
 )
 
 // Counted returns a number with its noun: "1 task", "2 tasks".
@@ -76,13 +74,4 @@ func digits(s string) int {
 		n++
 	}
 	return n
-}
-
-// FirstFew lists some names, and counts the rest.
-func FirstFew(names []string) string {
-	const shown = 3
-	if len(names) > shown+1 {
-		return prose.First(shown, names)
-	}
-	return prose.List(names)
 }

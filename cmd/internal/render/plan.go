@@ -209,7 +209,7 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 	fmt.Fprintf(out, "%s, if all goes well (at least %s):\n", by, span.Format(r.Takes.AsDuration()))
 	var lines []string
 	for _, op := range r.Ops {
-		text, note := OpWords(op, false)
+		text, note := rollout.Sentence(op, false)
 		if note != "" && op.Kind != api.OpEvent { // an event's note is the playbook's text
 			note = strings.ToLower(note[:1]) + note[1:]
 		}
@@ -219,7 +219,7 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 			continue
 		case op.Kind == api.OpWaitHealthy && len(lines) > 0:
 			if op.Duration.AsDuration() > 0 {
-				lines[len(lines)-1] += HealthClause(op)
+				lines[len(lines)-1] += rollout.HealthClause(op)
 			}
 			continue
 		case !op.Ok && op.Reason != "" && op.Kind != api.OpFail:

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"strings"
 
-	"orch/cmd/internal/cli"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/prose"
 )
 
 // versionNames are what people call the two versions of a rollout.
@@ -56,7 +56,7 @@ func rolloutChange(r *api.Rollout) string {
 	case len(paths) == 1 && paths[0] == "generation":
 		return fmt.Sprintf("Release %d restarts the tasks", r.Release)
 	}
-	return fmt.Sprintf("Release %d changes %s", r.Release, cli.FirstFew(paths))
+	return fmt.Sprintf("Release %d changes %s", r.Release, prose.FirstFew(paths))
 }
 
 // taskChanges returns how the tasks of the two versions differ.

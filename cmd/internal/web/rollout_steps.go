@@ -9,6 +9,7 @@ import (
 
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/state/phrase"
 )
 
@@ -48,7 +49,7 @@ func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 			}
 		}
 		step := rolloutStep{Number: len(steps) + 1, State: stepComing, Tone: idle}
-		step.Text, step.Note = render.OpWords(first, isRollback && i < undo)
+		step.Text, step.Note = rollout.Sentence(first, isRollback && i < undo)
 		if i == undo || i == undo-1 && first.Kind == api.OpFail {
 			step.Text = "Undo the rollback"
 		} else if i > undo && first.Kind == api.OpSucceed {
@@ -57,7 +58,7 @@ func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 		if i+1 < len(ops) && isWaitAfterReplace(first, ops[i+1]) {
 			i++
 			last = ops[i]
-			step.Note += render.HealthClause(last)
+			step.Note += rollout.HealthClause(last)
 		}
 		if first.BegunAt != nil {
 			step.record(r, first, last)

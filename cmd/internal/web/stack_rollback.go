@@ -8,11 +8,11 @@ import (
 
 	"connectrpc.com/connect"
 
-	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/prose"
 )
 
 // rollbackButton returns the button that deploys release r again. Its question shows the cluster's preview, or if
@@ -86,7 +86,7 @@ func describeRollback(changes []*api.Change) []string {
 				old, new := cmp.Or(f.Old, "unset"), cmp.Or(f.New, "unset")
 				fields = append(fields, fmt.Sprintf("%s from %s to %s", f.Path, old, new))
 			}
-			text = append(text, strings.TrimSuffix("Changes "+name+": "+cli.FirstFew(fields), ": ")+".")
+			text = append(text, strings.TrimSuffix("Changes "+name+": "+prose.FirstFew(fields), ": ")+".")
 		}
 	}
 	if len(removed) == 0 {

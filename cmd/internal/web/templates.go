@@ -15,7 +15,7 @@ import (
 // and changes of the direction of text visible.
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"line": term.Line, "prose": prose, "count": cli.Counted,
+		"line": term.Line, "prose": proseHTML, "count": cli.Counted,
 		"token": func() template.HTML { return template.HTML(tokenPlace) },
 		"add":   func(a, b int) int { return a + b },
 	}).ParseFS(files, "templates/*.html"))
@@ -24,8 +24,8 @@ var templates = sync.OnceValue(func() *template.Template {
 // tokenPlace stands for the hidden fields that each form gets from its session. Text from the cluster can't contain it.
 var tokenPlace = rand.Text()
 
-// prose returns a message as HTML, with what it has in backquotes as code.
-func prose(text string) template.HTML {
+// proseHTML returns a message as HTML, with what it has in backquotes as code.
+func proseHTML(text string) template.HTML {
 	parts := strings.Split(template.HTMLEscapeString(term.Line(text)), "`")
 	if len(parts)%2 == 0 {
 		return template.HTML(strings.Join(parts, "`"))

@@ -12,6 +12,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/web/chart"
+	"orch/internal/prose"
 )
 
 // capitalized returns a text with a capital letter, unless it starts with a name, such as web.1, shop/db or orch.
@@ -32,9 +33,9 @@ func asSentence(text string) string {
 	return strings.TrimSuffix(capitalized(text), ".") + "."
 }
 
-// someIDs is like cli.FirstFew for ids in any order, which may be repeated.
+// someIDs is like prose.FirstFew for ids in any order, which may be repeated.
 func someIDs(ids []string) string {
-	return cli.FirstFew(slices.Compact(slices.SortedFunc(slices.Values(ids), cli.CompareIDs)))
+	return prose.FirstFew(slices.Compact(slices.SortedFunc(slices.Values(ids), cli.CompareIDs)))
 }
 
 // sizeText returns a number of bytes as the charts show it.

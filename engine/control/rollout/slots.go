@@ -58,7 +58,7 @@ func (s *step) grow(op *api.Op) {
 		s.refuse(op, "no task may run beside another, since the service has at_most_one: use r.replace")
 	case len(s.surge)-len(have)+want > most:
 		beside := len(s.surge) - len(have) + want
-		s.refuse(op, fmt.Sprintf("max_surge allows %s beside the slots, not %d", tasks(most), beside))
+		s.refuse(op, fmt.Sprintf("max_surge allows %s beside the slots, not %d", counted(most, "task"), beside))
 	case tied != "":
 		s.refuse(op, tied)
 	case spec.Exclusive(s.svc.Spec.Task) != "" && s.r.Policy.GetOrder() != api.OrderStartFirst:
@@ -109,13 +109,6 @@ func (s *step) staysWithSlots() string {
 		}
 	}
 	return ""
-}
-
-func tasks(n int) string {
-	if n == 1 {
-		return "1 task"
-	}
-	return fmt.Sprintf("%d tasks", n)
 }
 
 // gone returns a copy of a slot that is marked as removed.

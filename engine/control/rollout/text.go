@@ -6,107 +6,50 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/spec"
-	"orch/engine/state/phrase"
 	"orch/internal/span"
 )
 
 // Label returns an op in a few words: "replace web.1 web.2, start-first".
-func Label(op *api.Op) string { return op.Kind + afterKind(op, span.Format) }
+func Label(op *api.Op) string { return op.Kind + wordsOf(op, span.Format, false).label }
 
 // Text is Label with durations in Go's form: "pause 1m0s". It must not change, as users' tests compare it (op.text),
 // and traces have it as the name of a span.
-func Text(op *api.Op) string { return op.Kind + afterKind(op, time.Duration.String) }
+func Text(op *api.Op) string { return op.Kind + wordsOf(op, time.Duration.String, false).label }
 
 // Details returns what Label says about an op besides its kind: "web.1 web.2, start-first".
-func Details(op *api.Op) string { return strings.TrimLeft(afterKind(op, span.Format), ",: ") }
+func Details(op *api.Op) string {
+	return strings.TrimLeft(wordsOf(op, span.Format, false).label, ",: ")
+}
+
+// Sentence says what an op does, for an operator who doesn't know the ops. The note has the details, or is "".
+func Sentence(op *api.Op, isRollback bool) (text, note string) {
+	w := wordsOf(op, span.Format, isRollback)
+	return w.sentence, w.note
+}
+
+// Call returns an op as a strategy would write it, without "r.".
+func Call(op *api.Op) string {
+	args := wordsOf(op, span.Format, false).args
+	if op.Timeout != nil {
+		args += fmt.Sprintf(", timeout = %q", span.Format(op.Timeout.AsDuration()))
+	}
+	if op.During != "" {
+		args += fmt.Sprintf(", during = %q", op.During)
+	}
+	return op.Kind + "(" + args + ")"
+}
 
 var resultDuration = regexp.MustCompile(`(no (signal "[^"]*"|answer) within|(requests|version) in) (\d+h)?\d+m0s`)
 
 // Readable shortens the durations in the result of an op, or in a reason that quotes one. Results have them in Go's
 // form, which strategies and their tests may rely on.
 func Readable(result string) string { return resultDuration.ReplaceAllStringFunc(result, span.Shorten) }
-
-func afterKind(op *api.Op, format func(time.Duration) string) string {
-	var out strings.Builder
-	words := func(more ...string) {
-		for _, w := range more {
-			if w != "" {
-				out.WriteString(" " + w)
-			}
-		}
-	}
-	switch op.Kind {
-	case api.OpBegin:
-		words(op.Text)
-		return out.String()
-	case api.OpSurge:
-		words(op.Group, fmt.Sprint(op.Count))
-		return out.String()
-	case api.OpTraffic:
-		words(fmt.Sprintf("%d%% to the new version", op.Count))
-		if op.Mirror > 0 {
-			fmt.Fprintf(&out, ", %d%% mirrored", op.Mirror)
-			if len(op.Methods) > 0 {
-				fmt.Fprintf(&out, " (%s)", strings.Join(op.Methods, " "))
-			}
-		}
-		return out.String()
-	case api.OpAdopt, api.OpDrop:
-		words(op.Group)
-		return out.String()
-	case api.OpWaitHealthy:
-		if op.Group != "" {
-			words(op.Group)
-		} else {
-			words(shorts(op.Slots)...)
-		}
-		if d := op.Duration.AsDuration(); d > 0 {
-			words("for", format(d))
-		}
-		words(duringText(op))
-		if op.Timeout != nil {
-			words("within", format(op.Timeout.AsDuration()))
-		}
-		return out.String()
-	case api.OpPause:
-		words(format(op.Duration.AsDuration()), duringText(op))
-	case api.OpCheck, api.OpAnalyze:
-		words(ProbeText(op.Probe))
-		if op.Kind == api.OpAnalyze {
-			words(fmt.Sprintf("%d times, %s apart", op.Count, format(op.Interval.AsDuration())))
-		}
-	case api.OpSnapshot:
-		if words(op.Text); op.Order == api.OrderStopFirst {
-			out.WriteString(", finished once the old task has stopped")
-		}
-	case api.OpFail:
-		words(op.Policy)
-		if reason := phrase.Reason(op); reason != "" {
-			out.WriteString(": " + reason)
-		}
-		return out.String()
-	default:
-		words(shorts(op.Slots)...)
-		if op.Order != "" {
-			out.WriteString(", " + op.Order)
-		}
-		words(op.Text)
-	}
-	return out.String()
-}
-
-// duringText returns the hours in which an op's duration counts, as the end of a sentence, or "".
-func duringText(op *api.Op) string {
-	if op.During == "" {
-		return ""
-	}
-	return "during " + op.During
-}
 
 // Short returns a slot's id without its stack: "web.1".
 func Short(id string) string {
@@ -153,4 +96,30 @@ func ProbeText(p *api.Probe) string {
 	default:
 		return strings.Join(p.GetCommand(), " ")
 	}
+}
+
+// probeCall returns a probe as a strategy would write it.
+func probeCall(p *api.Probe) string {
+	var args []string
+	for _, text := range []string{p.GetUrl(), p.GetDb(), p.GetQuery()} {
+		if text != "" {
+			args = append(args, strconv.Quote(text))
+		}
+	}
+	if len(p.GetCommand()) > 0 {
+		args = append(args, fmt.Sprintf("%q", p.Command))
+	}
+	if p.GetStatus() != 0 && p.Status != 200 {
+		args = append(args, fmt.Sprintf("status = %d", p.Status))
+	}
+	if p != nil && p.Below != nil {
+		args = append(args, fmt.Sprintf("below = %v", *p.Below))
+	}
+	if p != nil && p.Above != nil {
+		args = append(args, fmt.Sprintf("above = %v", *p.Above))
+	}
+	for _, metric := range slices.Sorted(maps.Keys(p.GetMargins())) {
+		args = append(args, fmt.Sprintf("%s = %v", metric, p.Margins[metric]))
+	}
+	return "probe." + p.GetType() + "(" + strings.Join(args, ", ") + ")"
 }

@@ -57,7 +57,7 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	case op.Kind == api.OpPause:
 		what = "pausing for " + span.Format(max(0, s.due(op, op.BegunAt.AsTime()).Sub(now)).Round(time.Second))
 		if op.During != "" {
-			what += fmt.Sprintf(" (%s %s)", span.Format(op.Duration.AsDuration()), duringText(op))
+			what += fmt.Sprintf(" (%s%s)", span.Format(op.Duration.AsDuration()), duringText(op))
 		}
 	case op.Kind == api.OpWaitHealthy:
 		what = "waiting for " + names(op.Slots) + " to become healthy"
@@ -65,7 +65,7 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 			what = "waiting for " + names(op.Slots) + " to stay healthy for " + span.Format(d)
 		}
 		if op.During != "" && !s.skipsDuration(op) {
-			what += " " + duringText(op)
+			what += duringText(op)
 		}
 		failed, waiting := s.examine(op, func(time.Time) {})
 		for _, all := range []map[string]string{failed, waiting} {

@@ -1,0 +1,197 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/state/phrase"
+	"orch/internal/prose"
+	"orch/internal/span"
+)
+
+// opWords has all the ways to describe an op.
+type opWords struct {
+	label          string // follows the kind in Label and Text, so it must not change
+	sentence, note string // for Sentence
+	args           string // for Call, without timeout and during
+}
+
+// wordsOf is the one place that words each kind of op. format writes the durations in the label.
+func wordsOf(op *api.Op, format func(time.Duration) string, isRollback bool) (w opWords) {
+	slots, duration := shorts(op.Slots), op.Duration.AsDuration()
+	w.label = prefixed(" ", strings.Join(slots, " ")) + prefixed(", ", op.Order) + prefixed(" ", op.Text)
+	w.sentence = op.Kind + w.label // for a kind from a newer engine
+	switch op.Kind {
+	case api.OpBegin:
+		w.label, w.sentence = prefixed(" ", op.Text), "Start the rollback"
+	case api.OpReplace:
+		verb, from, to := "Replace ", "old", "new"
+		if isRollback {
+			verb, from, to = "Roll back ", "new", "old"
+		}
+		w.sentence, w.note = verb+slotWords(slots), "Start "+to+", stop "+from
+		if op.Order == api.OrderStopFirst {
+			w.note = "Stop " + from + ", start " + to
+		}
+		w.args = fmt.Sprintf("%s, order = %q", listLiteral(slots), op.Order)
+	case api.OpSurge:
+		w.label = fmt.Sprintf(" %s %d", op.Group, op.Count)
+		w.sentence = "Run " + counted(int(op.Count), "new task") + " beside the old ones"
+		w.args = fmt.Sprintf("%q, %d", op.Group, op.Count)
+	case api.OpAdopt:
+		w.label, w.args = " "+op.Group, strconv.Quote(op.Group)
+		w.sentence, w.note = "Keep "+groupWords(op), prefixed("Replacing ", prose.FirstFew(shorts(op.Removed)))
+	case api.OpDrop:
+		w.label, w.args = " "+op.Group, strconv.Quote(op.Group)
+		w.sentence = "Stop the " + op.Group + " tasks"
+	case api.OpWaitHealthy:
+		return healthWords(op, slots, format)
+	case api.OpPause:
+		w.label, w.args = " "+format(duration)+duringText(op), strconv.Quote(span.Format(duration))
+		w.sentence, w.note = "Wait for "+span.Format(duration), prefixed("During ", op.During)
+		if duration == 0 && op.During != "" {
+			w.sentence, w.note = "Wait for the time window "+op.During, ""
+		}
+	case api.OpCheck:
+		w.label, w.args = prefixed(" ", ProbeText(op.Probe)), probeCall(op.Probe)
+		w.sentence = "Check " + ProbeText(op.Probe)
+	case api.OpAnalyze:
+		interval := op.Interval.AsDuration()
+		w.label = fmt.Sprintf("%s %d times, %s apart", prefixed(" ", ProbeText(op.Probe)), op.Count, format(interval))
+		w.sentence = "Watch " + ProbeText(op.Probe)
+		w.note = counted(int(op.Count), "sample") + ", " + span.Format(interval) + " apart"
+		w.args = fmt.Sprintf("%s, interval = %q, count = %d", probeCall(op.Probe), span.Format(interval), op.Count) +
+			optionalArg("fail_limit", op.FailLimit)
+	case api.OpTraffic:
+		return trafficWords(op)
+	case api.OpWaitSignal:
+		w.sentence, w.args = fmt.Sprintf("Wait for the signal %q", op.Text), strconv.Quote(op.Text)
+		if op.Text == api.SignalPromote {
+			w.sentence = "Wait for an operator to promote"
+		}
+	case api.OpRun:
+		w.sentence, w.args = "Run the job "+op.Text, strconv.Quote(op.Text)
+	case api.OpEvent:
+		w.sentence, w.note, w.args = "Record an event", op.Text, strconv.Quote(op.Text)
+	case api.OpSnapshot:
+		w.label, w.sentence = prefixed(" ", op.Text), "Take a snapshot of "+op.Text
+		if op.Order == api.OrderStopFirst {
+			w.label += ", finished once the old task has stopped"
+			w.note = "It finishes once the old task has stopped"
+		}
+	case api.OpSucceed:
+		w.sentence = "Finish the rollout"
+		if isRollback {
+			w.sentence = "Finish the rollback"
+		}
+	case api.OpFail:
+		return failWords(op)
+	}
+	return w
+}
+
+func healthWords(op *api.Op, slots []string, format func(time.Duration) string) opWords {
+	w := opWords{label: prefixed(" ", strings.Join(slots, " ")), args: listLiteral(slots)}
+	subject, is, stays := slotWords(slots), "are", "stay"
+	if op.Group != "" {
+		subject, w.label, w.args = groupWords(op), " "+op.Group, strconv.Quote(op.Group)
+	}
+	if len(slots) == 1 {
+		is, stays = "is", "stays"
+	}
+	w.sentence, w.note = fmt.Sprintf("Wait until %s %s healthy", subject, is), prefixed("During ", op.During)
+	if d := op.Duration.AsDuration(); d > 0 {
+		w.label += " for " + format(d)
+		w.sentence = fmt.Sprintf("Check that %s %s healthy for %s", subject, stays, span.Format(d))
+		w.args += fmt.Sprintf(", min_healthy = %q", span.Format(d))
+	}
+	w.label += duringText(op)
+	if op.Timeout != nil {
+		w.label += " within " + format(op.Timeout.AsDuration())
+	}
+	w.args += optionalArg("max_failed", op.MaxFailed)
+	return w
+}
+
+// HealthClause returns a wait for health as the end of the note of the replacement before it.
+func HealthClause(op *api.Op) string {
+	if d := op.Duration.AsDuration(); d > 0 {
+		return ", then watch for " + span.Format(d) + duringText(op)
+	}
+	return ", then wait until healthy"
+}
+
+func trafficWords(op *api.Op) (w opWords) {
+	w.label = fmt.Sprintf(" %d%% to the new version", op.Count)
+	w.sentence = fmt.Sprintf("Send %d%% of the traffic to the new version", op.Count)
+	w.args = fmt.Sprintf("new = %d", op.Count) + optionalArg("mirror", op.Mirror)
+	if len(op.Methods) > 0 {
+		w.args += ", methods = " + listLiteral(op.Methods)
+	}
+	if op.Mirror > 0 {
+		w.label += fmt.Sprintf(", %d%% mirrored", op.Mirror)
+		w.note = fmt.Sprintf("Also mirror %d%% of the requests to it", op.Mirror)
+		if len(op.Methods) > 0 {
+			w.label += " (" + strings.Join(op.Methods, " ") + ")"
+			w.note += " (" + strings.Join(op.Methods, ", ") + ")"
+		}
+	}
+	return w
+}
+
+func failWords(op *api.Op) (w opWords) {
+	w.label, w.args = prefixed(" ", op.Policy)+prefixed(": ", phrase.Reason(op)), strconv.Quote(op.Policy)
+	if op.Text != "" {
+		w.args += fmt.Sprintf(", %q", op.Text)
+	}
+	switch op.Policy {
+	case api.OnFailureRollback:
+		w.sentence = "Give up and roll back"
+	case api.OnFailurePause:
+		w.sentence = "Pause until an operator decides"
+	default:
+		w.sentence = "Mark the rollout as failed"
+	}
+	return w
+}
+
+func slotWords(slots []string) string { return cmp.Or(prose.FirstFew(slots), "the tasks") }
+
+func groupWords(op *api.Op) string { return "the " + op.Group + " " + plural(len(op.Slots), "task") }
+
+func counted(n int, noun string) string { return fmt.Sprintf("%d %s", n, plural(n, noun)) }
+
+func plural(n int, noun string) string {
+	if n == 1 {
+		return noun
+	}
+	return noun + "s"
+}
+
+// duringText returns the hours in which an op's duration counts, as the end of a sentence, or "".
+func duringText(op *api.Op) string { return prefixed(" during ", op.During) }
+
+// prefixed returns text with a prefix, or "" if there is no text.
+func prefixed(prefix, text string) string {
+	if text == "" {
+		return ""
+	}
+	return prefix + text
+}
+
+// optionalArg returns a further argument of a call, or "" if it has its default of 0.
+func optionalArg(name string, n int32) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %s = %d", name, n)
+}
+
+// listLiteral returns words without spaces as a Starlark list.
+func listLiteral(words []string) string {
+	return strings.ReplaceAll(fmt.Sprintf("%q", words), " ", ", ")
+}
