@@ -27,7 +27,7 @@ func clusterAdvertise() *cobra.Command {
 stay the same, and its tasks keep running.
 
 An address that you chose stays until you change it, even if the host loses it;
-` + "`orch cluster doctor`" + ` reports that. With --auto, orch guesses the address, and
+` + "`orch doctor`" + ` reports that. With --auto, orch guesses the address, and
 guesses again whenever the host loses it.`,
 		Example: "  orch cluster advertise 10.0.0.21\n  orch cluster advertise --auto",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -71,7 +71,7 @@ other engines are removed: each has to leave (` + "`orch cluster leave --force`"
 its host) and join again. Refused while a majority of the engines is reachable.
 
 Tasks whose volumes are on a removed engine wait for them, and start once that
-host has joined again with its data. ` + "`orch cluster doctor`" + ` lists these volumes.`,
+host has joined again with its data. ` + "`orch doctor`" + ` lists these volumes.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := clients.DataDir()
 			if err != nil {

@@ -38,7 +38,7 @@ engine that they know. Other engines have to leave
 
 A file records where volumes are, but doesn't contain their data. A task whose
 volume is missing waits instead of starting on an empty one:
-` + "`orch cluster doctor`" + ` lists such volumes, and how to restore or abandon each.
+` + "`orch doctor`" + ` lists such volumes, and how to restore or abandon each.
 What is in the trash stays there until ` + "`orch volume purge`" + ` deletes it.
 
 With --from, the images come back as well, and so do the volumes of the node
