@@ -57,7 +57,7 @@ func commandMain() {
 
 // run runs a command line, prints its error and returns the exit code.
 func run(args []string) int {
-	root := newRoot(args...)
+	root := newRoot()
 	ctx, stop := context.Background(), func() {}
 	if !language.InChild {
 		ctx, stop = interruptible(abortMessage(root, args))

@@ -27,7 +27,7 @@ With SOURCE_DATE_EPOCH set, the pages are the same at each run.`,
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err
 			}
-			root := newRoot() // this command's own lacks the others
+			root := newRoot()
 			root.InitDefaultCompletionCmd()
 			root.InitDefaultVersionFlag()
 			if err := writeManPages(root, args[0]); err != nil {

@@ -70,7 +70,7 @@ func asOnMacOS(t *testing.T) string {
 func executeLine(t *testing.T, line string) (string, error) {
 	args := strings.Fields(line)
 	var out bytes.Buffer
-	root := newRoot(args...)
+	root := newRoot()
 	root.SetOut(&out)
 	root.SetErr(&out)
 	root.SetArgs(args)

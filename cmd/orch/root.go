@@ -17,9 +17,8 @@ import (
 	"orch/engine/state"
 )
 
-// newRoot returns the tree of commands for a command line. If that starts with the name of a command, the others are
-// left out, as building them takes a tenth of the start.
-func newRoot(args ...string) *cobra.Command {
+// newRoot returns the tree of commands.
+func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use: "orch", Short: "orch runs services from Starlark playbooks", Long: rootHelp,
 		SilenceUsage: true, SilenceErrors: true, Version: cli.Version,
@@ -29,33 +28,22 @@ func newRoot(args ...string) *cobra.Command {
 	setHelp(root)
 	groups := []struct {
 		id, title string
-		commands  cli.Commands
+		commands  []*cobra.Command
 	}{
 		{"deploy", "Deploy:", deploy.Commands()},
 		{"inspect", "Inspect and change:", manage.Commands()},
 		{"inside", "Inside tasks:", inside.Commands()},
 		{"language", "The language:", language.Commands(deploy.PrintPlan)},
 		{"cluster", "The cluster:", cluster.Commands()},
-		{"", "", cli.Commands{"version": versionCommand, "swarm": swarmCommand, "man": manCommand}},
-	}
-	only := ""
-	for _, group := range groups {
-		if len(args) > 0 && group.commands[args[0]] != nil {
-			only = args[0]
-		}
 	}
 	for _, group := range groups {
-		if group.id != "" {
-			root.AddGroup(&cobra.Group{ID: group.id, Title: group.title})
-		}
-		for name, build := range group.commands {
-			if only == "" || only == name {
-				c := build()
-				c.GroupID = group.id
-				root.AddCommand(c)
-			}
+		root.AddGroup(&cobra.Group{ID: group.id, Title: group.title})
+		for _, c := range group.commands {
+			c.GroupID = group.id
+			root.AddCommand(c)
 		}
 	}
+	root.AddCommand(versionCommand(), swarmCommand(), manCommand())
 	clients.AddContextFlag(root)
 	for _, c := range root.Commands() {
 		if c.HasSubCommands() {

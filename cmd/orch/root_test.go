@@ -9,19 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each command is registered under its own name, and has the same help when it is built alone.
-func TestCommandsAreBuiltAlone(t *testing.T) {
-	for _, want := range newRoot().Commands() {
-		got := newRoot(want.Name(), "--help").Commands()
-		if len(got) != 1 || got[0].UsageString() != want.UsageString() {
-			t.Errorf("orch %s builds %d commands, or another one: check its name in Commands", want.Name(), len(got))
-		}
-	}
-}
-
 func helpOf(t *testing.T, args ...string) string {
 	var out strings.Builder
-	root := newRoot(args...)
+	root := newRoot()
 	root.SetOut(&out)
 	root.SetArgs(append([]string{}, args...)) // nil would stand for os.Args
 	require.NoError(t, root.Execute())
@@ -54,6 +44,6 @@ func TestRootHelp(t *testing.T) {
 func TestOnlyAnAbortedRunAdvisesDown(t *testing.T) {
 	for line, want := range map[string]bool{"run a.star": true, "upgrade run": false, "job run a": false, "": false} {
 		args := strings.Fields(line)
-		assert.Equal(t, want, strings.Contains(abortMessage(newRoot(args...), args), "orch down"), line)
+		assert.Equal(t, want, strings.Contains(abortMessage(newRoot(), args), "orch down"), line)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/e2e"
-	"orch/cmd/internal/cli"
 	"orch/cmd/orch/cluster"
 	"orch/cmd/orch/deploy"
 	"orch/cmd/orch/inside"
@@ -51,14 +50,10 @@ func (s subject) help(t *testing.T, groups *cobra.Command, path []string) string
 // listCommands lists the commands and their flags, as their help shows them.
 func listCommands(t *testing.T, s subject, out surface) {
 	groups := &cobra.Command{Use: "orch"}
-	for _, group := range []cli.Commands{
+	groups.AddCommand(slices.Concat(
 		deploy.Commands(), manage.Commands(), inside.Commands(), cluster.Commands(),
 		language.Commands(deploy.PrintPlan),
-	} {
-		for _, build := range group {
-			groups.AddCommand(build())
-		}
-	}
+	)...)
 	var walk func(path []string)
 	walk = func(path []string) {
 		name := strings.Join(append([]string{"orch"}, path...), " ")

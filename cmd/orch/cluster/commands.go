@@ -1,14 +1,13 @@
 // Package cluster has the commands that create clusters and maintain their nodes, operators and contexts.
 package cluster
 
-import "orch/cmd/internal/cli"
+import "github.com/spf13/cobra"
 
 // Commands returns the commands of this package.
-func Commands() cli.Commands {
-	return cli.Commands{
-		"cluster": clusterCommand, "join": joinCommand, "node": nodeCommand, "rebalance": rebalanceCommand,
-		"operator": operatorCommand, "context": contextCommand, "login": loginCommand, "webhook": webhookCommand,
-		"audit": auditCommand, "bootstrap": bootstrapCommand, "upgrade": upgradeCommand, "engine": engineCommand,
-		"agent": agentCommand, "host": hostCommand, "doctor": clusterDoctor,
+func Commands() []*cobra.Command {
+	return []*cobra.Command{
+		clusterCommand(), joinCommand(), nodeCommand(), rebalanceCommand(), operatorCommand(), contextCommand(),
+		loginCommand(), webhookCommand(), auditCommand(), bootstrapCommand(), upgradeCommand(), engineCommand(),
+		agentCommand(), hostCommand(), clusterDoctor(),
 	}
 }

@@ -4,14 +4,13 @@ package deploy
 import (
 	"github.com/spf13/cobra"
 
-	"orch/cmd/internal/cli"
 	"orch/cmd/internal/local"
 )
 
 // Commands returns the commands of this package.
-func Commands() cli.Commands {
-	return cli.Commands{
-		"new": newCommand, "run": runCommand, "deploy": deployCommand, "plan": planCommand, "run-once": runOnceCommand,
-		"build": buildCommand, "down": func() *cobra.Command { return local.LinuxOnly(downCommand()) },
+func Commands() []*cobra.Command {
+	return []*cobra.Command{
+		newCommand(), runCommand(), deployCommand(), planCommand(), runOnceCommand(), buildCommand(),
+		local.LinuxOnly(downCommand()),
 	}
 }

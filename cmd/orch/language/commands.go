@@ -1,20 +1,12 @@
 // Package language has the commands for the language of playbooks. They need no cluster.
 package language
 
-import (
-	"github.com/spf13/cobra"
-
-	"orch/cmd/internal/cli"
-)
+import "github.com/spf13/cobra"
 
 // Commands returns the commands of this package.
-func Commands(plan Planner) cli.Commands {
-	inChild := func(build func() *cobra.Command) func() *cobra.Command {
-		return func() *cobra.Command { return bounded(build()) }
-	}
-	return cli.Commands{
-		"eval": inChild(evalCommand), "params": inChild(paramsCommand), "doc": docCommand, "fmt": inChild(fmtCommand),
-		"lint": inChild(lintCommand), "test": testCommand, "import": importCommand, "mod": modCommand,
-		"lsp": lspCommand, "repl": func() *cobra.Command { return replCommand(plan) },
+func Commands(plan Planner) []*cobra.Command {
+	return []*cobra.Command{
+		bounded(evalCommand()), bounded(paramsCommand()), docCommand(), bounded(fmtCommand()), bounded(lintCommand()),
+		testCommand(), importCommand(), modCommand(), lspCommand(), replCommand(plan),
 	}
 }
