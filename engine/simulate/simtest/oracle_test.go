@@ -419,6 +419,15 @@ func (o *oracle) choose(row *api.Volume) {
 	}
 }
 
+// leaveToNode notes that an operator has chosen another copy over this one, which only global services keep.
+func (o *oracle) leaveToNode(row *api.Volume) {
+	for _, d := range o.sets {
+		if d.copy.Host == row.NodeName && d.copy.Name == nameOnDisk(row) {
+			d.slots = slices.DeleteFunc(d.slots, func(slot string) bool { return !isOfNode(slot) })
+		}
+	}
+}
+
 // found notes that a host has data for a volume from before the cluster.
 func (o *oracle) found(id string, c *simulate.Copy) {
 	o.history(c).used = true
@@ -439,6 +448,8 @@ func (o *oracle) answered(before, after *api.Volume) {
 		if before.GetEpoch() == 0 || before.InTrash() || before.Unowned || before.Outdated ||
 			!after.ChosenAt.AsTime().Equal(before.ChosenAt.AsTime()) || after.Generation != before.Generation {
 			o.choose(after)
+		} else if after.PerNode && !before.PerNode {
+			o.leaveToNode(after)
 		}
 	}
 	for c, h := range o.copies {

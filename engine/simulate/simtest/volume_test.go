@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
@@ -106,6 +107,46 @@ func TestAdviceResolvesWaits(t *testing.T) {
 		c.resolve()
 		c.checkRunningUnlessSplit()
 	})
+}
+
+// An operator may adopt either of the copies that a wait names, although a global service goes on using the old one.
+func TestAdoptEitherCopyBesideAGlobalService(t *testing.T) {
+	for _, node := range []string{"a", "b"} {
+		t.Run(node, func(t *testing.T) {
+			r := newTrial(t, simulate.New())
+			deploy := func(names ...string) {
+				s := &api.StackSpec{Name: stack}
+				for _, name := range names {
+					svc := &api.ServiceSpec{
+						Name: name, Mode: api.ModeReplicated, Replicas: 1,
+						Task: &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "v1"},
+					}
+					if name == "scan" {
+						svc.Mode, svc.Replicas = api.ModeGlobal, 0
+					}
+					mount(t, s, svc, "data")
+					s.Services = append(s.Services, svc)
+				}
+				_, err := r.Apply(s, "run")
+				r.check(err)
+				r.run(time.Minute, 0)
+			}
+			deploy("db")
+			r.PutCopy("b", "orch_app_data", "")
+			deploy("renamed")
+			deploy("db", "web", "scan")
+			require.Regexp(t, ambiguous, r.idle()["app/db.1"])
+
+			choice := &api.VolumeRequest{Volume: volumeID("data"), Node: node}
+			r.ask(func() error { return r.Act(volumeActions["adopt"], choice) })
+			r.run(time.Minute, 0)
+			r.checkRunning()
+			require.Equal(t, node, r.Mounted()["app/db.1#1"][0].Copy.Host)
+			r.expire()
+			require.Len(t, r.oracle.named("a", "orch_app_data"), 1)
+			require.Len(t, r.oracle.named("b", "orch_app_data"), 1)
+		})
+	}
 }
 
 // resolve ends the faults, and does what the waits advise.
