@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -90,7 +91,7 @@ func (t *track) dataObstacle() *obstacle {
 	case row.Unowned:
 		return unsettled("unowned")
 	case row.Busy():
-		return &obstacle{why: phrase.AwaitsOperation(row.Operation.Kind), passes: true}
+		return &obstacle{why: phrase.AwaitsOperation(volumeop.Of(row.Operation).Noun), passes: true}
 	case !row.Exists:
 		return &obstacle{why: phrase.NeverReady}
 	}

@@ -102,8 +102,8 @@ func (w *writer) abandonVolumes(node, name string) error {
 		switch {
 		case row.NodeId != node:
 		case row.Busy():
-			return refuse(InUse, "a %s of volume %q on node %q is in progress: wait for its end, or cancel it with "+
-				"`%s`", volumeop.Of(row.Operation).Noun, row.Id, name, volumeop.CancelCommand(row))
+			return refuse(InUse, "the %s of volume %q on node %q is in progress: wait for its end, or cancel it "+
+				"with `%s`", volumeop.Of(row.Operation).Noun, row.Id, name, volumeop.CancelCommand(row))
 		case !row.InTrash():
 			w.trashVolume(row, phrase.TrashAbandoned)
 		case row.Trash.Until == nil:

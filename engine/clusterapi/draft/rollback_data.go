@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -183,7 +184,8 @@ func checkSnapshot(v state.View, snap *api.Volume) error {
 	case snap.Missing:
 		return fmt.Errorf("%s is gone from node %q", what, snap.NodeName)
 	case row.Busy():
-		return fmt.Errorf("a %s of volume %q is in progress; try again when it has ended", row.Operation.Kind, row.Id)
+		return fmt.Errorf("the %s of volume %q is in progress; try again when it has ended",
+			volumeop.Of(row.Operation).Noun, row.Id)
 	}
 	return nil
 }

@@ -44,3 +44,12 @@ func TestAbsences(t *testing.T) {
 		require.Equal(t, want, strings.Join(got, " "), history)
 	}
 }
+
+func TestSnapshotWaitsForAnOperation(t *testing.T) {
+	w := clusterOf(t, stackOf("s", "db data"))
+	require.NoError(t, w.Import("s/data", ""))
+	v := w.State.View()
+	row := v.Copies("s/data")[0]
+	snap := &api.Volume{Id: row.Id, NodeId: row.NodeId, Trash: &api.VolumeTrash{Snapshot: &api.ReleaseSnapshot{}}}
+	require.ErrorContains(t, checkSnapshot(v, snap), `the import of volume "s/data" is in progress`)
+}

@@ -11,7 +11,7 @@ var (
 	NeverReady       = with0("backup_never_ready", "no task has been ready on the volume yet")
 	WakesForDump     = with1[string]("wakes_for_dump", "service %q is asleep, and has to wake for the dump")
 	NoTaskToDump     = with1[string]("no_task_to_dump", "service %q has no ready task in which to run the dump")
-	AwaitsOperation  = with1[string]("backup_awaits_operation", "a %s of the volume is in progress")
+	AwaitsOperation  = with1[string]("backup_awaits_operation", "the %s of the volume is in progress")
 	AwaitsRelease    = with1[uint64]("backup_awaits_release", "release %s of the stack is in progress")
 	AwaitsRun        = with1[string]("backup_awaits_run", "an earlier %s run is in progress")
 	NoNodeForCheck   = with2[string, string]("no_node_for_check", "node %q cannot check the backup: %s")

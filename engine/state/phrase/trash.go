@@ -10,5 +10,5 @@ var (
 	TrashReplaced     = with2[uint64, string]("trash_replaced", "replaced by generation %s on node %q")
 	TrashFound        = with0("trash_found", "found on its node while another copy is in use")
 	TrashInterrupted  = with1[string]("trash_interrupted",
-		"written by a %s that hadn't finished when the backup was taken")
+		"written by the %s that hadn't finished when the backup was taken")
 )
