@@ -91,7 +91,8 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 	names := state.NamesOf(a.view, t)
 	as.Labels = names.FillMap(as.Labels)
 	as.Revision, as.Generations = t.Revision.GetId(), t.Generations
-	as.Spec = names.FillSpec(spec.Revised(a.view.Version(t.ServiceId, t.Version).GetTask(), t.Revision))
+	task := a.view.Version(t.ServiceId, t.Version).GetTask()
+	as.Spec = names.FillSpec(spec.Revised(task, t.Revision))
 	declared := as.Spec.GetCommand()
 	if run := svc.Run; len(run.GetCommand()) > 0 && run.Number == t.Run && as.Spec != nil {
 		as.Spec = proto.CloneOf(as.Spec)
@@ -106,35 +107,45 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 		return as
 	}
 	a.provide(as, svc, names, declared)
-	release := a.view.Release(svc.Stack, svc.Release)
 	for _, name := range as.Spec.GetNetworks() {
 		if n := a.view.Network(state.NetworkID(svc.Stack, name)); n != nil {
 			as.Networks = append(as.Networks, &api.TaskNetwork{
 				Spec: n.Spec, Id: n.Id, Vni: n.Vni, Subnet: n.Subnet, Address: t.Addresses[name], Mtu: n.Mtu,
 			})
-			continue
-		}
-		for _, n := range release.GetSpec().GetNetworks() {
-			if n.Name == name {
-				as.Networks = append(as.Networks, &api.TaskNetwork{Spec: n})
-			}
+		} else if n := a.declaredNetwork(svc, name); n != nil {
+			as.Networks = append(as.Networks, &api.TaskNetwork{Spec: n})
 		}
 	}
+	stack := a.view.Declaring(svc, task)
 	for _, mount := range as.Spec.GetMounts() {
 		if mount.Type != api.MountVolume {
 			continue
 		}
-		if vol := spec.DeclaredVolume(release.GetSpec(), mount.Source); vol != nil {
+		if vol := spec.DeclaredVolume(stack, mount.Source); vol != nil {
 			as.Volumes = append(as.Volumes, withoutBackup(names.FillVolume(vol)))
 			continue
 		}
-		for _, vol := range release.GetSpec().GetVolumes() { // its name has placeholders
+		for _, vol := range stack.GetVolumes() { // its name has placeholders
 			if vol = names.FillVolume(vol); vol.Name == mount.Source {
 				as.Volumes = append(as.Volumes, withoutBackup(vol))
 			}
 		}
 	}
 	return as
+}
+
+// declaredNetwork returns a network as the release of a service declares it. For a task of another version, it falls
+// back to the newest release that has the network. It returns nil if none does.
+func (a assigner) declaredNetwork(svc *api.Service, name string) *api.NetworkSpec {
+	if n := spec.Find(a.view.Release(svc.Stack, svc.Release).GetSpec().GetNetworks(), name); n != nil {
+		return n
+	}
+	for _, r := range slices.Backward(a.view.Releases(svc.Stack)) {
+		if n := spec.Find(r.Spec.Networks, name); n != nil {
+			return n
+		}
+	}
+	return nil
 }
 
 // provide gives an assignment its secrets and configs, and returns the values of the secrets by name. declared is as

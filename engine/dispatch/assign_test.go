@@ -164,3 +164,52 @@ func TestALogRequestFollowsItsAssignment(t *testing.T) {
 	require.Contains(t, known.tasks, "s/web.1#1")
 	require.Same(t, request, sent[1])
 }
+
+// A task of the previous version may start during a rollout, whose release no longer declares what that task uses.
+func TestOldVersionKeepsItsDeclarations(t *testing.T) {
+	w := simtest.New()
+	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
+	web := func(replicas int32, task *api.TaskSpec) []*api.ServiceSpec {
+		return []*api.ServiceSpec{{Name: "web", Mode: api.ModeReplicated, Replicas: replicas, Task: task}}
+	}
+	data := "data-" + api.TaskPlaceholder("slot")
+	_, err := w.ApplySource(simulate.Source{
+		Spec: &api.StackSpec{
+			Name: "s",
+			Services: web(1, &api.TaskSpec{
+				Runtime: api.RuntimeDocker, Image: "v1", Networks: []string{"own", "lan"},
+				Mounts:  []*api.Mount{{Type: api.MountVolume, Source: data, Target: "/data"}},
+				Configs: []*api.FileRef{{Name: "conf", Digest: "d"}},
+				Secrets: []*api.FileRef{{Name: "pw", Digest: "d"}},
+			}),
+			Volumes:  []*api.VolumeSpec{{Name: data}},
+			Networks: []*api.NetworkSpec{{Name: "own"}, {Name: "lan", External: true}},
+			Configs:  []*api.ConfigSpec{{Name: "conf", Digest: "d"}},
+			Secrets:  []*api.SecretSpec{{Name: "pw"}},
+		},
+		Secrets: []*api.SecretValue{{Stack: "s", Name: "pw", Digest: "d", Sealed: []byte("pw")}},
+	}, "run")
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Minute))
+
+	w.Hold("s", api.TaskState_TASK_STATE_STARTING)
+	bare := &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "v2"}
+	_, err = w.Apply(&api.StackSpec{Name: "s", Services: web(2, bare)}, "run")
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Second))
+
+	v, open := w.State.View(), func(_ string, sealed []byte) ([]byte, error) { return sealed, nil }
+	as := assigner{v, open, slog.New(slog.DiscardHandler)}.assignment(v.Task("s/web.2#1"), false)
+	require.Equal(t, "v1", as.Spec.Image)
+	var got []string
+	for _, vol := range as.Volumes {
+		got = append(got, vol.Name)
+	}
+	for _, n := range as.Networks {
+		got = append(got, n.Spec.Name)
+	}
+	for _, f := range as.Files {
+		got = append(got, f.Name)
+	}
+	require.Equal(t, []string{"data-2", "own", "lan", "conf", "pw"}, got)
+}

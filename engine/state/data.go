@@ -20,7 +20,7 @@ func (v View) DataOf(service, version string) []spec.Data {
 	if svc == nil || len(task.GetMounts()) == 0 {
 		return nil
 	}
-	stack := v.declaring(svc, task)
+	stack := v.Declaring(svc, task)
 	return spec.DataOf(stack, foldersOf(stack), svc.Name, task)
 }
 
@@ -40,25 +40,25 @@ func foldersOf(stack *api.StackSpec) *spec.Folders {
 	return folders.(*spec.Folders)
 }
 
-// declaring returns the stack of a service's release or, for a task of an earlier one whose volumes that has dropped,
+// Declaring returns the stack of a service's release or, for a task of an earlier one whose volumes that has dropped,
 // the newest one that has them.
-func (v View) declaring(svc *api.Service, task *api.TaskSpec) *api.StackSpec {
+func (v View) Declaring(svc *api.Service, task *api.TaskSpec) *api.StackSpec {
 	declares := func(stack *api.StackSpec) bool {
-		return stack != nil && !slices.ContainsFunc(task.Mounts, func(m *api.Mount) bool {
+		return stack != nil && !slices.ContainsFunc(task.GetMounts(), func(m *api.Mount) bool {
 			return m.Type == api.MountVolume && spec.DeclaredVolume(stack, m.Source) == nil
 		})
 	}
-	current := v.Release(svc.Stack, svc.Release).GetSpec()
+	current := v.Release(svc.GetStack(), svc.GetRelease()).GetSpec()
 	if declares(current) {
 		return current
 	}
-	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
+	for _, r := range slices.Backward(v.Releases(svc.GetStack())) {
 		if declares(r.Spec) {
 			return r.Spec
 		}
 	}
 	if current == nil {
-		return &api.StackSpec{Name: svc.Stack}
+		return &api.StackSpec{Name: svc.GetStack()}
 	}
 	return current
 }

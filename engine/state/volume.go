@@ -64,8 +64,7 @@ func (v View) ExternalVolumes(t *api.Task) (names []string) {
 	if spec.FirstVolume(task) == nil {
 		return nil
 	}
-	svc := v.Service(t.ServiceId)
-	stack := v.Release(svc.GetStack(), svc.GetRelease()).GetSpec()
+	stack := v.Declaring(v.Service(t.ServiceId), task)
 	for _, m := range task.Mounts {
 		if m.Type == api.MountVolume && !api.PerNode(m.Source) && spec.DeclaredVolume(stack, m.Source).GetExternal() {
 			names = append(names, NamesOf(v, t).Fill(m.Source))

@@ -56,8 +56,9 @@ func (l *Ledger) leaving(row *api.Volume, svc *api.Service) *api.Task {
 // InUse returns the wait of a task for a removed service that still writes to one of its volumes without rows, such as
 // one on NFS; or nil.
 func InUse(v state.View, svc *api.Service, t *api.Task) *api.Phrase {
-	stack := v.Release(svc.Stack, svc.Release).GetSpec()
-	for _, m := range v.Version(svc.Id, t.Version).GetTask().GetMounts() {
+	task := v.Version(svc.Id, t.Version).GetTask()
+	stack := v.Declaring(svc, task)
+	for _, m := range task.GetMounts() {
 		if m.Type != api.MountVolume || m.ReadOnly || m.Shared || spec.IsLocal(spec.DeclaredVolume(stack, m.Source)) {
 			continue
 		}
