@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -55,7 +57,8 @@ func (b *bench) compose(ctx context.Context) error {
 	}
 	var times, cpu [2][]time.Duration
 	for i := range 2 * b.rounds {
-		cmd := uncached.quiet(ctx, b.orch, args[i%2]...)
+		cmd := exec.CommandContext(ctx, b.orch, args[i%2]...)
+		cmd.Env = uncached.environment(uncached.dir)
 		d, err := timed(cmd.Run)
 		if err != nil {
 			return fmt.Errorf("%s: %w", cmd, err)
@@ -66,8 +69,8 @@ func (b *bench) compose(ctx context.Context) error {
 	const than, goal = "for 500 services", "12"
 	memory := row{what: "the same, peak memory", than: than, goal: goal, note: "with the binary's shared pages"}
 	var failed [2]error
-	memory.gotBytes, failed[0] = uncached.peakMemory(ctx, b.orch, args[0])
-	memory.peerBytes, failed[1] = uncached.peakMemory(ctx, b.orch, args[1])
+	memory.gotBytes, failed[0] = uncached.peakMemory(ctx, args[0])
+	memory.peerBytes, failed[1] = uncached.peakMemory(ctx, args[1])
 	if err := cmp.Or(failed[:]...); err != nil {
 		memory = row{what: memory.what, note: "not measured, as it needs GNU time: " + err.Error()}
 	}
@@ -76,4 +79,28 @@ func (b *bench) compose(ctx context.Context) error {
 		than: than, goal: goal, note: "whole process, output as JSON included",
 	}, row{what: "the same, CPU time", got: median(cpu[0]), peer: median(cpu[1]), than: than, goal: goal}, memory)
 	return nil
+}
+
+// peakMemory returns the median of the largest resident size of a command's processes, in bytes. It uses GNU time, as
+// Linux would count this large process into the peak of its own children.
+func (b *bench) peakMemory(ctx context.Context, args []string) (int64, error) {
+	report := filepath.Join(b.dir, "peak")
+	var all []int64
+	for range b.rounds {
+		cmd := exec.CommandContext(ctx, "time", append([]string{"-f", "%M", "-o", report, b.orch}, args...)...)
+		cmd.Env = b.environment(b.dir)
+		if err := cmd.Run(); err != nil {
+			return 0, err
+		}
+		text, err := os.ReadFile(report)
+		if err != nil {
+			return 0, err
+		}
+		kib, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+		if err != nil {
+			return 0, err
+		}
+		all = append(all, kib<<10)
+	}
+	return median(all), nil
 }

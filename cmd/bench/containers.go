@@ -368,7 +368,7 @@ func (b *bench) idle(ctx context.Context) error {
 		what: "engine and agent, idle, resident memory", goal: "under 60 MiB",
 		note: fmt.Sprintf("%.1f MiB", float64(kb)/1024),
 	}, row{
-		what: "the binary", goal: "under 40 MiB",
+		what: "the binary",
 		note: fmt.Sprintf("%.1f MiB", float64(info.Size())/(1<<20)),
 	})
 	return nil

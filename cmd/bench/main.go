@@ -2,8 +2,7 @@
 // run, and prints a table: `make bench`. The values are medians of a few rounds on
 // this machine; none makes it fail.
 //
-//	bench [-orch bin/orch] [-baseline COMMIT|BINARY] [-rounds 5]
-//	      [-only growth,eval,compose,start,rollouts,idle,heal,update]
+//	bench [-orch bin/orch] [-rounds 5] [-only eval,compose,start,rollouts,idle,heal,update]
 //	bench -cluster [-orch bin/orch] [-rounds 3] [-only bare,swarm,orch,starts,volumes,move,memory,faults,images]
 //	               [-only backups,backup-speed,backup-faults]
 //	               [-only rollback] [-replicas 12]
@@ -50,11 +49,10 @@ type row struct {
 }
 
 type bench struct {
-	orch     string
-	baseline string // an older orch: a commit or a binary
-	rounds   int
-	dir      string // removed at the end of the run
-	rows     []row
+	orch   string
+	rounds int
+	dir    string // removed at the end of the run
+	rows   []row
 }
 
 func main() {
@@ -63,7 +61,6 @@ func main() {
 		network.Backend: network.BackendMain, network.Ingress: network.IngressMain, scale.Kind: scale.ChildMain,
 	})
 	orch := flag.String("orch", "bin/orch", "the binary to measure")
-	baseline := flag.String("baseline", firstRelease, "an older orch to compare with: a commit, or a binary")
 	rounds := flag.Int("rounds", 0, "rounds, of which the median counts "+
 		"(default 5; with -cluster 3, and one for slow measurements)")
 	only := flag.String("only", "", "comma-separated parts to run")
@@ -94,7 +91,7 @@ func main() {
 			Out: os.Stdout,
 		})
 	} else {
-		err = run(ctx, *orch, *baseline, cmp.Or(*rounds, 5), *only)
+		err = run(ctx, *orch, cmp.Or(*rounds, 5), *only)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -102,18 +99,17 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, orch, baseline string, rounds int, only string) error {
+func run(ctx context.Context, orch string, rounds int, only string) error {
 	dir, err := os.MkdirTemp("", "orch-bench-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	b := &bench{orch: orch, baseline: baseline, rounds: rounds, dir: dir}
+	b := &bench{orch: orch, rounds: rounds, dir: dir}
 	for _, part := range []struct {
 		name string
 		run  func(context.Context) error
 	}{
-		{"growth", b.growth},
 		{"eval", b.eval},
 		{"compose", b.compose},
 		{"rollouts", b.rollouts},

@@ -49,7 +49,6 @@ type S3 struct {
 	mu      sync.Mutex
 	fault   Fault
 	changed chan struct{} // closed when the fault changes
-	faulted int
 }
 
 // NewS3 serves on l until the test ends. If l is nil, it listens on the loopback interface.
@@ -91,14 +90,7 @@ func (s *S3) Set(f Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.changed)
-	s.fault, s.changed, s.faulted = f, make(chan struct{}), 0
-}
-
-// Faulted returns how many requests the current fault has hit.
-func (s *S3) Faulted() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.faulted
+	s.fault, s.changed = f, make(chan struct{})
 }
 
 // faultOf returns the fault that hits a request.
@@ -110,7 +102,6 @@ func (s *S3) faultOf(r *http.Request) (Fault, <-chan struct{}) {
 		(f == FullOfData || f == HangingData) && !isData {
 		return Healthy, nil
 	}
-	s.faulted++
 	return s.fault, s.changed
 }
 
