@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"cmp"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,12 +13,15 @@ import (
 //
 // An agent that starts while Docker is slow connects without its runtimes, and reports them a few seconds later. Until
 // then, the node keeps the programs that it had. Otherwise the scheduler would conclude that it has no Docker, and a
-// deploy right after a restart would be refused.
+// deploy right after a restart would be refused. A runtime's error isn't kept, because the restart may have followed a
+// repair: without runtimes, a deploy waits for the report.
 func completeFacts(n *api.Node, reported *api.NodeFacts) *api.NodeFacts {
-	if reported == nil || len(reported.Runtimes) > 0 {
+	known := n.GetFacts().GetRuntimes()
+	hasError := slices.ContainsFunc(known, func(r *api.RuntimeFacts) bool { return r.Error != "" })
+	if reported == nil || len(reported.Runtimes) > 0 || hasError {
 		return reported
 	}
 	f := proto.CloneOf(reported)
-	f.Runtimes, f.Restic = n.GetFacts().GetRuntimes(), cmp.Or(f.Restic, n.GetFacts().GetRestic())
+	f.Runtimes, f.Restic = known, cmp.Or(f.Restic, n.GetFacts().GetRestic())
 	return f
 }

@@ -33,4 +33,7 @@ func TestRestartedAgentKeepsItsRuntimes(t *testing.T) {
 	report(&api.NodeFacts{Hostname: "after", Runtimes: []*api.RuntimeFacts{{Name: api.RuntimeDocker, Error: "hangs"}}})
 	require.Equal(t, "hangs", spec.RuntimeError(node(), api.RuntimeDocker))
 	require.Empty(t, node().Facts.Restic)
+
+	r.greet(&api.Hello{NodeId: "n1", Name: "n1", Facts: &api.NodeFacts{Pid: 3}})
+	require.Empty(t, node().Facts.Runtimes, "an error doesn't outlast a restart")
 }
