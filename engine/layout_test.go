@@ -309,7 +309,7 @@ var may = map[string][]string{
 	"agent/volume":            {"engine/api", "engine/api/volumeorders", "agent/task", "internal/atomicfile"},
 	"agent/volume/transfer": {
 		"engine/api", "agent/task", "agent/volume", "agent/volume/copier", "agent/volume/copyjob",
-		"agent/volume/follow",
+		"agent/volume/follow", "engine/api/volumeop",
 	},
 	"agent/worker": {
 		"engine/api", "agent/task", "agent/health", "agent/logs/logfilter", "agent/backup/freeze",

@@ -45,7 +45,7 @@ func (n *Node) Export(ctx context.Context, t *api.TunnelVolume, stream io.ReadWr
 func (n *Node) catchUp(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
-	if !n.loop.Await(ctx, func(now loopState) bool { return now.Orders.GetIndex() >= index }) {
+	if !n.Await(ctx, index) {
 		return fmt.Errorf("its node has not got the cluster's record of it within %s", archiveTimeout)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 )
 
 // stepID identifies a step of an operation, or one pass of the step copy.
@@ -45,9 +46,8 @@ func (id stepID) rows(orders *api.VolumeOrders) (all []*api.Volume) {
 func stepsOf(orders *api.VolumeOrders, node string) map[string]*activity {
 	all := map[string]*activity{}
 	for _, v := range orders.GetVolumes() {
-		op, id := v.Operation, stepOf(v)
-		if !v.Busy() || op.Target != node || op.Run != "" ||
-			op.Kind != api.OperationMove && op.Kind != api.OperationImport {
+		op, id, kind := v.Operation, stepOf(v), volumeop.Of(v.Operation)
+		if !v.Busy() || op.Target != node || op.Run != "" || !kind.Transfers && !kind.Has(api.VolumeReceive) {
 			continue // package backup does the work of runs, and of the other kinds
 		}
 		if isServed(id.step) || id.step == api.VolumeReceive ||
@@ -80,7 +80,7 @@ var errMovedOn = errors.New("the operation was canceled or has failed; `orch eve
 func servable(orders *api.VolumeOrders, node, peer string, r request) (*api.Volume, error) {
 	v := rowOf(orders, r.Key)
 	switch op := v.GetOperation(); {
-	case !v.Busy() || v.NodeId != node || op.Kind != api.OperationMove || op.Id != r.Operation || op.Target != peer:
+	case !v.Busy() || v.NodeId != node || !volumeop.Of(op).Transfers || op.Id != r.Operation || op.Target != peer:
 		return nil, errors.New("it has no order to send this volume to this node")
 	case !isServed(r.Step):
 		return nil, fmt.Errorf("it sends nothing in step %q", r.Step)

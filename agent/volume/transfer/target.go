@@ -109,10 +109,8 @@ func (n *Node) isDone(v *api.Volume) bool {
 			return false
 		}
 	}
-	if w != nil {
-		n.cfg.Keeper.Ended(w)
-	}
-	return w != nil
+	n.cfg.Keeper.Ended(w)
+	return true
 }
 
 // advance reports the progress of a row.

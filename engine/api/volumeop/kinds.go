@@ -73,7 +73,10 @@ func Of(op *api.VolumeOperation) Kind {
 	if k, known := Kinds[name]; known {
 		return k
 	}
-	return Kind{Noun: name, Doing: name, Title: Text(name), Cancel: Kinds[api.OperationMove].Cancel}
+	return Kind{
+		Noun: name, Doing: name, Title: Text(name), Done: Text("Finished the " + name + " of {volume}"),
+		Cancel: Kinds[api.OperationMove].Cancel, Retry: "see `orch volume ls`",
+	}
 }
 
 // Has reports whether a kind has a step.
