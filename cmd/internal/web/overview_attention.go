@@ -146,9 +146,6 @@ func (s *clusterState) withFinding(n notice, f doctor.Finding) notice {
 		n.Buttons = append(n.Buttons, b)
 	}
 	for _, c := range f.Consequences {
-		if c.Code == doctor.CodeReleaseFailed { // its service has the same reason in a more recent form
-			c.Problem = ""
-		}
 		n.Consequences = append(n.Consequences, s.withFinding(notice{}, c))
 	}
 	return n

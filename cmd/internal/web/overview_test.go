@@ -160,12 +160,13 @@ func TestOverviewShowsAFailedServiceOnce(t *testing.T) {
 	all := cs.problems([]doctor.Finding{{
 		Problem: "it has no database", Subject: web, Fix: doctor.Fix{See: web}, Consequences: []doctor.Finding{{
 			Code: doctor.CodeReleaseFailed, Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
-			Problem: "web: no database", Fix: doctor.Fix{Remedy: doctor.RemedyRollBackStack},
+			Problem: "a probe failed", Fix: doctor.Fix{Remedy: doctor.RemedyRollBackStack},
 		}},
 	}})
 	require.Len(t, all, 1)
 	text := all[0].element("n").Render()
 	require.Equal(t, 1, strings.Count(text, "no database"))
+	require.Contains(t, text, "probe failed", "the release may have failed for another reason")
 	require.Regexp(t, `(?s)"/service/shop/web">Details.*"/stack/shop">Review and roll back`, text)
 }
 
