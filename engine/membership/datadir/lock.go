@@ -30,16 +30,20 @@ func Lock(dir string) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// flock retries for a moment, as InUse briefly takes the lock.
+// flock takes the lock. It gives another user of the folder a moment to exit. It waits longer for the shared lock that
+// InUse takes, because a busy machine may suspend the process that holds it.
 func flock(f *os.File) error {
+	const exitTimeout, sharedTimeout = 100 * time.Millisecond, 10 * time.Second
 	again := time.NewTicker(5 * time.Millisecond)
 	defer again.Stop()
-	for tries := 0; ; tries++ {
+	for start := time.Now(); ; <-again.C {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if !errors.Is(err, syscall.EWOULDBLOCK) || tries == 20 {
+		if !errors.Is(err, syscall.EWOULDBLOCK) || time.Since(start) > sharedTimeout {
 			return err
 		}
-		<-again.C
+		if _, used := InUse(filepath.Dir(f.Name())); used && time.Since(start) > exitTimeout {
+			return err
+		}
 	}
 }
 
