@@ -545,6 +545,7 @@ var libraryCases = []struct{ name, params string }{
 	{"traffic.star:dark_launch", `{"mirror":"10%"}`},
 	{"database.star:expand_contract", `{"expand":"e","contract":"c","verify":"v","promote":true}`},
 	{"database.star:primary_last", `{"switchover":"there","switchback":"back"}`},
+	{"traffic.star:dark_launch", `{"adopt":false}`},
 }
 
 func fakeOfLibrary(n, replicas int) *fakeEngine {
@@ -605,12 +606,12 @@ func TestLibraryStops(t *testing.T) {
 		if err := f.play(s, always); err != nil {
 			t.Fatalf("%v: %v", l, err)
 		}
-		if last := f.q.Journal[len(f.q.Journal)-1]; last.Kind != "succeed" {
+		if last := f.q.Journal[len(f.q.Journal)-1]; (last.Kind == "succeed") == (l.params == `{"adopt":false}`) {
 			t.Errorf("%v ends with %v", l, last)
 		}
 		for i, op := range f.q.Journal {
-			if i == 0 || op.Kind == "pause" || op.Kind == "check" || ends(op) ||
-				strings.Contains(l.params, "continue") {
+			mayGoOn := op.Kind == "pause" || op.Kind == "check" && !strings.Contains(l.params, "mirror")
+			if i == 0 || mayGoOn || ends(op) || strings.Contains(l.params, "continue") {
 				continue
 			}
 			g := fakeOfLibrary(n, 6)
