@@ -54,7 +54,7 @@ func (p *clusterStatus) examineImages(add func(Finding)) {
 				called(about))
 		case isCurrent: // nothing brings back the image of an older release, and a rollback to it says so
 			add(s.finding(CodeImageMissing, "no engine or node that answers has it, so new tasks can't start",
-				"start the engines that are down, or build it again with `orch run --rebuild`").called(about))
+				"start the engines that are down, or build it again with `orch deploy --rebuild`").called(about))
 		}
 	}
 }

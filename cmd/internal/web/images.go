@@ -71,7 +71,7 @@ func builtImagesTable(
 		Columns: []string{"Image", "Engines", "Used by", "Size", "Nodes", "Pushed"},
 		Empty: empty{
 			Title: "No built images", Code: `service("web", image = build("."))`,
-			Text: "`orch run` builds an image on your machine and sends it to the cluster, so you need no registry.",
+			Text: "`orch deploy` builds an image on your machine and sends it to the cluster, so you need no registry.",
 		},
 	}
 	all := slices.SortedStableFunc(slices.Values(r.Images), func(a, b *api.ListedImage) int {

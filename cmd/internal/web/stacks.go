@@ -34,9 +34,9 @@ func (s *session) stacks(q url.Values) content {
 }
 
 var noStacks = empty{
-	Title: "Deploy your first stack", Code: "orch run PLAYBOOK",
+	Title: "Deploy your first stack", Code: "orch deploy PLAYBOOK",
 	Text: "A stack is a set of services that a playbook describes. `orch new` writes a playbook to start with, and " +
-		"`orch run` deploys it. The stack appears here as it starts.",
+		"`orch deploy` deploys it. The stack appears here as it starts.",
 }
 
 // readyTasks says how many tasks of a stack's services are ready.
