@@ -22,9 +22,9 @@ func (p *clusterStatus) examine() (all []Finding) {
 		if e.Damage != "" {
 			add(p.damagedEngine(e))
 		} else if e.State == api.EngineUnreachable {
-			advice := "on its host, run `systemctl status orch`"
+			advice := restartAdvice
 			if p.info.Autolock {
-				advice += ", and `orch cluster unlock` if it has restarted"
+				advice += "; on that host, run `orch cluster unlock` if it has restarted"
 			}
 			node := subject(KindNode, e.Name)
 			add(node.finding(CodeEngineUnreachable, "it can't be reached", advice).called("engine " + e.Name).

@@ -12,10 +12,14 @@ import (
 // certificateLeft is how long before its end a node's certificate should have been renewed.
 const certificateLeft = 24 * time.Hour
 
+// restartAdvice is for a host on which orch doesn't respond. Not every host has systemd.
+const restartAdvice = "check its host (with systemd: `systemctl status orch`), " +
+	"or start orch there with `orch bootstrap HOSTS`"
+
 // NodeDown returns the finding about a node that is down, without its consequences.
 func NodeDown(n *api.Node) Finding {
 	problem := "it has been down for " + cli.Ago(n.StatusSince) + ": " + n.StatusReason
-	advice := "on its host, run `systemctl status orch`; `orch node rm " + n.Name + "` if it is gone for good"
+	advice := restartAdvice + "; if it is gone for good, recover any volumes and run `orch node rm " + n.Name + "`"
 	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).criticalIf(true)
 }
 

@@ -25,6 +25,9 @@ func Quorum(engines []*api.EngineStatus) string {
 	switch {
 	case len(unreachable) > 0:
 		text += fmt.Sprintf(", and %s can't be reached", strings.Join(unreachable, ", "))
+		if len(unreachable) == spare {
+			text += ", so no other may"
+		}
 	case all%2 == 0:
 		text += fmt.Sprintf("; add one, so that %d may", spare+1)
 	case all == 1:

@@ -16,7 +16,7 @@ func TestQuorum(t *testing.T) {
 		{"vj", "2 engines: 0 of 2 may fail; add one, so that 1 may"},
 		{"vvv", "3 engines: 1 of 3 may fail"},
 		{"vvvl", "3 engines: 1 of 3 may fail"},
-		{"vvu", "3 engines: 1 of 3 may fail, and n2 can't be reached"},
+		{"vvu", "3 engines: 1 of 3 may fail, and n2 can't be reached, so no other may"},
 		{"vvvv", "4 engines: 1 of 4 may fail; add one, so that 2 may"},
 		{"vvvvv", "5 engines: 2 of 5 may fail"},
 	} {

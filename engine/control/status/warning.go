@@ -96,5 +96,5 @@ func (s *summary) mixed() string {
 	}
 	slices.Sort(all)
 	return fmt.Sprintf("its tasks run different images named %s: %s; push it to a registry, or load the same one "+
-		"on each node", image, strings.Join(all, "; "))
+		"on each node and run `orch service restart %s`", image, strings.Join(all, "; "), s.svc.Id)
 }

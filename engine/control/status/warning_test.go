@@ -47,7 +47,7 @@ func TestDifferentImagesOfOneName(t *testing.T) {
 	}{
 		"the same": {"v1", "amd64", [2]string{"1a", "1a"}, ""},
 		"different": {"v1", "amd64", [2]string{"1a", "2b"}, "its tasks run different images named v1: 1a on a; " +
-			"2b on b; push it to a registry, or load the same one on each node"},
+			"2b on b; push it to a registry, or load the same one on each node and run `orch service restart app/web`"},
 		"other architectures":  {"v1", "arm64", [2]string{"1a", "2b"}, ""},
 		"a digest says enough": {pinned, "amd64", [2]string{"1a", "2b"}, ""},
 		"an older agent":       {"v1", "amd64", [2]string{"1a", ""}, ""},

@@ -43,7 +43,8 @@ var (
 			"bring them together with `orch volume move %[3]s %[2]s`")
 	// Recoverable adds to a wait for lost data that there is a backup.
 	Recoverable = with2[string, *api.Phrase]("awaits_recoverable_volume",
-		"%[2]s; if the data is gone for good, `orch volume recover %[1]s` brings it back from its backup")
+		"%[2]s; if the data is gone for good, `orch volume recover %[1]s` brings it back from its backup, "+
+			"so try that before you abandon it")
 	AwaitsVolumeOperation = with1[string]("awaits_volume_operation",
 		"waiting until the move, import, restore or backup of volume %q has ended")
 )
