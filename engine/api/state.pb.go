@@ -163,9 +163,10 @@ type Cluster struct {
 	GrantsRecorded  bool                   `protobuf:"varint,11,opt,name=grants_recorded,json=grantsRecorded,proto3" json:"grants_recorded,omitempty"`    // what stacks used before operators were confined has become grants
 	Lineage         *Lineage               `protobuf:"bytes,12,opt,name=lineage,proto3" json:"lineage,omitempty"`                                         // unset: it was never restored
 	// How many bytes the logs of ended tasks may take on each node; unset: DefaultLogArchiveSize.
-	LogArchiveSize *uint64 `protobuf:"varint,13,opt,name=log_archive_size,json=logArchiveSize,proto3,oneof" json:"log_archive_size,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	LogArchiveSize     *uint64 `protobuf:"varint,13,opt,name=log_archive_size,json=logArchiveSize,proto3,oneof" json:"log_archive_size,omitempty"`
+	RegistriesRecorded bool    `protobuf:"varint,14,opt,name=registries_recorded,json=registriesRecorded,proto3" json:"registries_recorded,omitempty"` // the registries that confined stacks used have become grants
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -287,6 +288,13 @@ func (x *Cluster) GetLogArchiveSize() uint64 {
 		return *x.LogArchiveSize
 	}
 	return 0
+}
+
+func (x *Cluster) GetRegistriesRecorded() bool {
+	if x != nil {
+		return x.RegistriesRecorded
+	}
+	return false
 }
 
 // Lineage tells apart the clusters that were restored from backups of one cluster, which all have its id and its CA.
@@ -6071,7 +6079,7 @@ var File_engine_api_state_proto protoreflect.FileDescriptor
 
 const file_engine_api_state_proto_rawDesc = "" +
 	"\n" +
-	"\x16engine/api/state.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18engine/api/ingress.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x15engine/api/team.proto\"\xab\x04\n" +
+	"\x16engine/api/state.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18engine/api/ingress.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x15engine/api/team.proto\"\xe2\x04\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -6090,7 +6098,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	" \x01(\bB\x04\x88\xb5\x18\vR\x0fvolumesRecorded\x12-\n" +
 	"\x0fgrants_recorded\x18\v \x01(\bB\x04\x88\xb5\x18\vR\x0egrantsRecorded\x120\n" +
 	"\alineage\x18\f \x01(\v2\x10.orch.v1.LineageB\x04\x88\xb5\x18\fR\alineage\x123\n" +
-	"\x10log_archive_size\x18\r \x01(\x04B\x04\x88\xb5\x18\fH\x00R\x0elogArchiveSize\x88\x01\x01B\x13\n" +
+	"\x10log_archive_size\x18\r \x01(\x04B\x04\x88\xb5\x18\fH\x00R\x0elogArchiveSize\x88\x01\x01\x125\n" +
+	"\x13registries_recorded\x18\x0e \x01(\bB\x04\x88\xb5\x18\fR\x12registriesRecordedB\x13\n" +
 	"\x11_log_archive_size\"\x87\x02\n" +
 	"\aLineage\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x02id\x12?\n" +

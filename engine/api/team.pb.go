@@ -129,11 +129,12 @@ func (x *Allowance) GetEpoch() uint64 {
 
 // PutAllowances stores rows. An empty one is removed.
 type PutAllowances struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Allowances    []*Allowance           `protobuf:"bytes,1,rep,name=allowances,proto3" json:"allowances,omitempty"`
-	Recorded      bool                   `protobuf:"varint,2,opt,name=recorded,proto3" json:"recorded,omitempty"` // sets Cluster.grants_recorded
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Allowances         []*Allowance           `protobuf:"bytes,1,rep,name=allowances,proto3" json:"allowances,omitempty"`
+	Recorded           bool                   `protobuf:"varint,2,opt,name=recorded,proto3" json:"recorded,omitempty"`                                               // sets Cluster.grants_recorded
+	RegistriesRecorded bool                   `protobuf:"varint,3,opt,name=registries_recorded,json=registriesRecorded,proto3" json:"registries_recorded,omitempty"` // sets Cluster.registries_recorded
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *PutAllowances) Reset() {
@@ -180,6 +181,13 @@ func (x *PutAllowances) GetRecorded() bool {
 	return false
 }
 
+func (x *PutAllowances) GetRegistriesRecorded() bool {
+	if x != nil {
+		return x.RegistriesRecorded
+	}
+	return false
+}
+
 // Reach is a part of a stack that reaches a host, another stack or an address outside the cluster.
 type Reach struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -187,6 +195,7 @@ type Reach struct {
 	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"` // name; empty: it is a part of the stack itself
 	What          string                 `protobuf:"bytes,3,opt,name=what,proto3" json:"what,omitempty"`       // for people
 	Origin        string                 `protobuf:"bytes,4,opt,name=origin,proto3" json:"origin,omitempty"`
+	Creates       bool                   `protobuf:"varint,5,opt,name=creates,proto3" json:"creates,omitempty"` // the node creates the path, so a read-only grant for a folder above it is not enough
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -247,6 +256,13 @@ func (x *Reach) GetOrigin() string {
 		return x.Origin
 	}
 	return ""
+}
+
+func (x *Reach) GetCreates() bool {
+	if x != nil {
+		return x.Creates
+	}
+	return false
 }
 
 // CiRule lets the jobs of a CI system log in with the tokens that it signs for them.
@@ -493,17 +509,19 @@ const file_engine_api_team_proto_rawDesc = "" +
 	"\x06memory\x18\x05 \x01(\x03B\x04\x88\xb5\x18\vR\x06memory\x12\x1c\n" +
 	"\x06stacks\x18\x06 \x01(\rB\x04\x88\xb5\x18\vR\x06stacks\x121\n" +
 	"\x03ttl\x18\a \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\x03ttl\x12\x1a\n" +
-	"\x05epoch\x18\b \x01(\x04B\x04\x88\xb5\x18\vR\x05epoch\"k\n" +
+	"\x05epoch\x18\b \x01(\x04B\x04\x88\xb5\x18\vR\x05epoch\"\xa2\x01\n" +
 	"\rPutAllowances\x128\n" +
 	"\n" +
 	"allowances\x18\x01 \x03(\v2\x12.orch.v1.AllowanceB\x04\x88\xb5\x18\vR\n" +
 	"allowances\x12 \n" +
-	"\brecorded\x18\x02 \x01(\bB\x04\x88\xb5\x18\vR\brecorded\"c\n" +
+	"\brecorded\x18\x02 \x01(\bB\x04\x88\xb5\x18\vR\brecorded\x125\n" +
+	"\x13registries_recorded\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\x12registriesRecorded\"}\n" +
 	"\x05Reach\x12\x14\n" +
 	"\x05grant\x18\x01 \x01(\tR\x05grant\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x12\n" +
 	"\x04what\x18\x03 \x01(\tR\x04what\x12\x16\n" +
-	"\x06origin\x18\x04 \x01(\tR\x06origin\"\xf6\x02\n" +
+	"\x06origin\x18\x04 \x01(\tR\x06origin\x12\x18\n" +
+	"\acreates\x18\x05 \x01(\bR\acreates\"\xf6\x02\n" +
 	"\x06CiRule\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12 \n" +
 	"\bprovider\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\bprovider\x12\x1c\n" +
