@@ -353,8 +353,10 @@ type Backup struct {
 	Check      *BackupCheck           `protobuf:"bytes,20,opt,name=check,proto3" json:"check,omitempty"` // the newest; unset: it was never verified
 	// When retention or an admin gave it up. It can't be restored any more, and the row goes once restic has removed it.
 	ExpiredAt     *timestamppb.Timestamp `protobuf:"bytes,21,opt,name=expired_at,json=expiredAt,proto3" json:"expired_at,omitempty"`
-	Allocated     uint64                 `protobuf:"varint,22,opt,name=allocated,proto3" json:"allocated,omitempty"` // as in BackupWork
-	Corrupt       []string               `protobuf:"bytes,23,rep,name=corrupt,proto3" json:"corrupt,omitempty"`      // as in RepositoryDamage
+	Allocated     uint64                 `protobuf:"varint,22,opt,name=allocated,proto3" json:"allocated,omitempty"`                    // as in BackupWork
+	Corrupt       []string               `protobuf:"bytes,23,rep,name=corrupt,proto3" json:"corrupt,omitempty"`                         // as in RepositoryDamage
+	Disposable    bool                   `protobuf:"varint,24,opt,name=disposable,proto3" json:"disposable,omitempty"`                  // as in BackupRun
+	OrphanedAt    *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=orphaned_at,json=orphanedAt,proto3" json:"orphaned_at,omitempty"` // if it is disposable: since when its stack has been gone
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -546,6 +548,20 @@ func (x *Backup) GetAllocated() uint64 {
 func (x *Backup) GetCorrupt() []string {
 	if x != nil {
 		return x.Corrupt
+	}
+	return nil
+}
+
+func (x *Backup) GetDisposable() bool {
+	if x != nil {
+		return x.Disposable
+	}
+	return false
+}
+
+func (x *Backup) GetOrphanedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.OrphanedAt
 	}
 	return nil
 }
@@ -800,8 +816,13 @@ type BackupRun struct {
 	EndedAt         *timestamppb.Timestamp `protobuf:"bytes,24,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
 	Failures        uint32                 `protobuf:"varint,25,opt,name=failures,proto3" json:"failures,omitempty"`                                     // consecutive ones of its kind, target and copy before this run
 	RepositoryCheck *RepositoryCheck       `protobuf:"bytes,26,opt,name=repository_check,json=repositoryCheck,proto3" json:"repository_check,omitempty"` // backup: unset if none is due
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// backup: it reads a volume that orch has created for a stack with a ttl, so its result expires after that stack.
+	// Apply sets this when the run starts, and clears it with any release that has no ttl.
+	Disposable bool `protobuf:"varint,27,opt,name=disposable,proto3" json:"disposable,omitempty"`
+	// forget: the repository is deleted, too, unless it still has a snapshot that isn't disposable.
+	DeletesRepository bool `protobuf:"varint,28,opt,name=deletes_repository,json=deletesRepository,proto3" json:"deletes_repository,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *BackupRun) Reset() {
@@ -1016,6 +1037,20 @@ func (x *BackupRun) GetRepositoryCheck() *RepositoryCheck {
 	return nil
 }
 
+func (x *BackupRun) GetDisposable() bool {
+	if x != nil {
+		return x.Disposable
+	}
+	return false
+}
+
+func (x *BackupRun) GetDeletesRepository() bool {
+	if x != nil {
+		return x.DeletesRepository
+	}
+	return false
+}
+
 // RepositoryCheck has a run check and repair its repository before it makes its backup.
 type RepositoryCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1172,6 +1207,7 @@ type BackupWork struct {
 	// verify: the error shows that the backup is bad, not that the target or the node is out of order.
 	Refuted bool `protobuf:"varint,17,opt,name=refuted,proto3" json:"refuted,omitempty"`
 	// backup: if the repository has lost a backup, the ids of all snapshots that it has now.
+	// forget: the ids of the snapshots that have kept the repository from being deleted.
 	Remaining []string `protobuf:"bytes,18,rep,name=remaining,proto3" json:"remaining,omitempty"`
 	// backup of the cluster's state: describes the newest state that another cluster has recently written to the target.
 	OtherWriter string   `protobuf:"bytes,19,opt,name=other_writer,json=otherWriter,proto3" json:"other_writer,omitempty"`
@@ -2767,7 +2803,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x03url\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x03url\x12 \n" +
 	"\bpassword\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\bpassword\x123\n" +
 	"\x06access\x18\x03 \x01(\v2\x15.orch.v1.BackupAccessB\x04\x88\xb5\x18\vR\x06access\x12!\n" +
-	"\tread_only\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\breadOnly\"\xe7\x06\n" +
+	"\tread_only\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\breadOnly\"\xd0\a\n" +
 	"\x06Backup\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1a\n" +
@@ -2795,7 +2831,12 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\n" +
 	"expired_at\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\texpiredAt\x12&\n" +
 	"\tallocated\x18\x16 \x01(\x04B\b\x88\xb5\x18\f\x90\xb5\x18\x01R\tallocated\x12\"\n" +
-	"\acorrupt\x18\x17 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\acorrupt\"\x94\x01\n" +
+	"\acorrupt\x18\x17 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\acorrupt\x12$\n" +
+	"\n" +
+	"disposable\x18\x18 \x01(\bB\x04\x88\xb5\x18\fR\n" +
+	"disposable\x12A\n" +
+	"\vorphaned_at\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\n" +
+	"orphanedAt\"\x94\x01\n" +
 	"\n" +
 	"FolderMode\x12\x16\n" +
 	"\x03uid\x18\x01 \x01(\rB\x04\x88\xb5\x18\vR\x03uid\x12\x16\n" +
@@ -2812,7 +2853,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\tnode_name\x18\x04 \x01(\tB\x04\x88\xb5\x18\vR\bnodeName\x12\x16\n" +
 	"\x03job\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x03job\x12\x1a\n" +
 	"\x05error\x18\x06 \x01(\tB\x04\x88\xb5\x18\vR\x05error\x12-\n" +
-	"\rof_repository\x18\a \x01(\bB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fofRepository\"\x83\b\n" +
+	"\rof_repository\x18\a \x01(\bB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fofRepository\"\xe2\b\n" +
 	"\tBackupRun\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1a\n" +
@@ -2844,7 +2885,11 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\rreason_phrase\x18\x17 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12;\n" +
 	"\bended_at\x18\x18 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\aendedAt\x12 \n" +
 	"\bfailures\x18\x19 \x01(\rB\x04\x88\xb5\x18\vR\bfailures\x12M\n" +
-	"\x10repository_check\x18\x1a \x01(\v2\x18.orch.v1.RepositoryCheckB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x0frepositoryCheck\"\x91\x01\n" +
+	"\x10repository_check\x18\x1a \x01(\v2\x18.orch.v1.RepositoryCheckB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x0frepositoryCheck\x12$\n" +
+	"\n" +
+	"disposable\x18\x1b \x01(\bB\x04\x88\xb5\x18\fR\n" +
+	"disposable\x127\n" +
+	"\x12deletes_repository\x18\x1c \x01(\bB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x11deletesRepository\"\x91\x01\n" +
 	"\x0fRepositoryCheck\x12\x1c\n" +
 	"\x04part\x18\x01 \x01(\rB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x04part\x12\x1e\n" +
 	"\x05parts\x18\x02 \x01(\rB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x05parts\x12\x1e\n" +
@@ -3041,54 +3086,55 @@ var file_engine_api_backup_proto_depIdxs = []int32{
 	5,  // 10: orch.v1.Backup.root:type_name -> orch.v1.FolderMode
 	7,  // 11: orch.v1.Backup.check:type_name -> orch.v1.BackupCheck
 	38, // 12: orch.v1.Backup.expired_at:type_name -> google.protobuf.Timestamp
-	6,  // 13: orch.v1.FolderMode.xattrs:type_name -> orch.v1.ExtendedAttribute
-	38, // 14: orch.v1.BackupCheck.at:type_name -> google.protobuf.Timestamp
-	37, // 15: orch.v1.BackupCheck.took:type_name -> google.protobuf.Duration
-	38, // 16: orch.v1.BackupRun.created_at:type_name -> google.protobuf.Timestamp
-	38, // 17: orch.v1.BackupRun.deadline:type_name -> google.protobuf.Timestamp
-	39, // 18: orch.v1.BackupRun.spec:type_name -> orch.v1.BackupSpec
-	4,  // 19: orch.v1.BackupRun.backup:type_name -> orch.v1.Backup
-	11, // 20: orch.v1.BackupRun.work:type_name -> orch.v1.BackupWork
-	40, // 21: orch.v1.BackupRun.reason_phrase:type_name -> orch.v1.Phrase
-	38, // 22: orch.v1.BackupRun.ended_at:type_name -> google.protobuf.Timestamp
-	9,  // 23: orch.v1.BackupRun.repository_check:type_name -> orch.v1.RepositoryCheck
-	38, // 24: orch.v1.BackupWork.taken_at:type_name -> google.protobuf.Timestamp
-	37, // 25: orch.v1.BackupWork.took:type_name -> google.protobuf.Duration
-	37, // 26: orch.v1.BackupWork.paused:type_name -> google.protobuf.Duration
-	5,  // 27: orch.v1.BackupWork.root:type_name -> orch.v1.FolderMode
-	10, // 28: orch.v1.BackupWork.damage:type_name -> orch.v1.RepositoryDamage
-	4,  // 29: orch.v1.ChangeBackups.put:type_name -> orch.v1.Backup
-	4,  // 30: orch.v1.ChangeBackups.delete:type_name -> orch.v1.Backup
-	8,  // 31: orch.v1.ChangeBackups.put_runs:type_name -> orch.v1.BackupRun
-	8,  // 32: orch.v1.ChangeBackups.delete_runs:type_name -> orch.v1.BackupRun
-	41, // 33: orch.v1.ChangeBackups.volumes:type_name -> orch.v1.ChangeVolumes
-	11, // 34: orch.v1.BackupReport.work:type_name -> orch.v1.BackupWork
-	3,  // 35: orch.v1.TargetQuery.repository:type_name -> orch.v1.BackupRepository
-	39, // 36: orch.v1.BackupStatus.spec:type_name -> orch.v1.BackupSpec
-	4,  // 37: orch.v1.BackupStatus.last:type_name -> orch.v1.Backup
-	4,  // 38: orch.v1.BackupStatus.verified:type_name -> orch.v1.Backup
-	38, // 39: orch.v1.BackupStatus.next_at:type_name -> google.protobuf.Timestamp
-	38, // 40: orch.v1.BackupStatus.late_at:type_name -> google.protobuf.Timestamp
-	8,  // 41: orch.v1.BackupStatus.runs:type_name -> orch.v1.BackupRun
-	1,  // 42: orch.v1.PutBackupTargetRequest.secrets:type_name -> orch.v1.BackupSecrets
-	37, // 43: orch.v1.PutBackupTargetRequest.cluster_every:type_name -> google.protobuf.Duration
-	0,  // 44: orch.v1.PutBackupTargetResponse.target:type_name -> orch.v1.BackupTarget
-	0,  // 45: orch.v1.ListBackupTargetsResponse.targets:type_name -> orch.v1.BackupTarget
-	0,  // 46: orch.v1.GetRecoveryKeyResponse.target:type_name -> orch.v1.BackupTarget
-	1,  // 47: orch.v1.GetRecoveryKeyResponse.secrets:type_name -> orch.v1.BackupSecrets
-	17, // 48: orch.v1.ListBackupsResponse.statuses:type_name -> orch.v1.BackupStatus
-	4,  // 49: orch.v1.ListBackupsResponse.backups:type_name -> orch.v1.Backup
-	8,  // 50: orch.v1.RunBackupResponse.runs:type_name -> orch.v1.BackupRun
-	8,  // 51: orch.v1.CancelBackupResponse.runs:type_name -> orch.v1.BackupRun
-	8,  // 52: orch.v1.BackupRunStatus.run:type_name -> orch.v1.BackupRun
-	11, // 53: orch.v1.BackupRunStatus.progress:type_name -> orch.v1.BackupWork
-	4,  // 54: orch.v1.BackupRunStatus.backup:type_name -> orch.v1.Backup
-	4,  // 55: orch.v1.DeleteBackupsResponse.backups:type_name -> orch.v1.Backup
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	38, // 13: orch.v1.Backup.orphaned_at:type_name -> google.protobuf.Timestamp
+	6,  // 14: orch.v1.FolderMode.xattrs:type_name -> orch.v1.ExtendedAttribute
+	38, // 15: orch.v1.BackupCheck.at:type_name -> google.protobuf.Timestamp
+	37, // 16: orch.v1.BackupCheck.took:type_name -> google.protobuf.Duration
+	38, // 17: orch.v1.BackupRun.created_at:type_name -> google.protobuf.Timestamp
+	38, // 18: orch.v1.BackupRun.deadline:type_name -> google.protobuf.Timestamp
+	39, // 19: orch.v1.BackupRun.spec:type_name -> orch.v1.BackupSpec
+	4,  // 20: orch.v1.BackupRun.backup:type_name -> orch.v1.Backup
+	11, // 21: orch.v1.BackupRun.work:type_name -> orch.v1.BackupWork
+	40, // 22: orch.v1.BackupRun.reason_phrase:type_name -> orch.v1.Phrase
+	38, // 23: orch.v1.BackupRun.ended_at:type_name -> google.protobuf.Timestamp
+	9,  // 24: orch.v1.BackupRun.repository_check:type_name -> orch.v1.RepositoryCheck
+	38, // 25: orch.v1.BackupWork.taken_at:type_name -> google.protobuf.Timestamp
+	37, // 26: orch.v1.BackupWork.took:type_name -> google.protobuf.Duration
+	37, // 27: orch.v1.BackupWork.paused:type_name -> google.protobuf.Duration
+	5,  // 28: orch.v1.BackupWork.root:type_name -> orch.v1.FolderMode
+	10, // 29: orch.v1.BackupWork.damage:type_name -> orch.v1.RepositoryDamage
+	4,  // 30: orch.v1.ChangeBackups.put:type_name -> orch.v1.Backup
+	4,  // 31: orch.v1.ChangeBackups.delete:type_name -> orch.v1.Backup
+	8,  // 32: orch.v1.ChangeBackups.put_runs:type_name -> orch.v1.BackupRun
+	8,  // 33: orch.v1.ChangeBackups.delete_runs:type_name -> orch.v1.BackupRun
+	41, // 34: orch.v1.ChangeBackups.volumes:type_name -> orch.v1.ChangeVolumes
+	11, // 35: orch.v1.BackupReport.work:type_name -> orch.v1.BackupWork
+	3,  // 36: orch.v1.TargetQuery.repository:type_name -> orch.v1.BackupRepository
+	39, // 37: orch.v1.BackupStatus.spec:type_name -> orch.v1.BackupSpec
+	4,  // 38: orch.v1.BackupStatus.last:type_name -> orch.v1.Backup
+	4,  // 39: orch.v1.BackupStatus.verified:type_name -> orch.v1.Backup
+	38, // 40: orch.v1.BackupStatus.next_at:type_name -> google.protobuf.Timestamp
+	38, // 41: orch.v1.BackupStatus.late_at:type_name -> google.protobuf.Timestamp
+	8,  // 42: orch.v1.BackupStatus.runs:type_name -> orch.v1.BackupRun
+	1,  // 43: orch.v1.PutBackupTargetRequest.secrets:type_name -> orch.v1.BackupSecrets
+	37, // 44: orch.v1.PutBackupTargetRequest.cluster_every:type_name -> google.protobuf.Duration
+	0,  // 45: orch.v1.PutBackupTargetResponse.target:type_name -> orch.v1.BackupTarget
+	0,  // 46: orch.v1.ListBackupTargetsResponse.targets:type_name -> orch.v1.BackupTarget
+	0,  // 47: orch.v1.GetRecoveryKeyResponse.target:type_name -> orch.v1.BackupTarget
+	1,  // 48: orch.v1.GetRecoveryKeyResponse.secrets:type_name -> orch.v1.BackupSecrets
+	17, // 49: orch.v1.ListBackupsResponse.statuses:type_name -> orch.v1.BackupStatus
+	4,  // 50: orch.v1.ListBackupsResponse.backups:type_name -> orch.v1.Backup
+	8,  // 51: orch.v1.RunBackupResponse.runs:type_name -> orch.v1.BackupRun
+	8,  // 52: orch.v1.CancelBackupResponse.runs:type_name -> orch.v1.BackupRun
+	8,  // 53: orch.v1.BackupRunStatus.run:type_name -> orch.v1.BackupRun
+	11, // 54: orch.v1.BackupRunStatus.progress:type_name -> orch.v1.BackupWork
+	4,  // 55: orch.v1.BackupRunStatus.backup:type_name -> orch.v1.Backup
+	4,  // 56: orch.v1.DeleteBackupsResponse.backups:type_name -> orch.v1.Backup
+	57, // [57:57] is the sub-list for method output_type
+	57, // [57:57] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_backup_proto_init() }
