@@ -1593,7 +1593,8 @@ type ServiceStatus struct {
 	LastFailure   string            `protobuf:"bytes,24,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
 	HandOvers     map[string]string `protobuf:"bytes,25,rep,name=hand_overs,json=handOvers,proto3" json:"hand_overs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by URL, as in RouteStatus
 	Autoscale     *AutoscaleSpec    `protobuf:"bytes,26,opt,name=autoscale,proto3" json:"autoscale,omitempty"`
-	Pinned        bool              `protobuf:"varint,27,opt,name=pinned,proto3" json:"pinned,omitempty"` // with autoscale: an operator has set the count
+	Pinned        bool              `protobuf:"varint,27,opt,name=pinned,proto3" json:"pinned,omitempty"`                       // with autoscale: an operator has set the count
+	NextStart     *NextStart        `protobuf:"bytes,28,opt,name=next_start,json=nextStart,proto3" json:"next_start,omitempty"` // set if it waits for a request or its schedule, and something restricts that start
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1817,6 +1818,74 @@ func (x *ServiceStatus) GetPinned() bool {
 	return false
 }
 
+func (x *ServiceStatus) GetNextStart() *NextStart {
+	if x != nil {
+		return x.NextStart
+	}
+	return nil
+}
+
+// NextStart says what would happen if a sleeping service or a scheduled job needed a task now.
+type NextStart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`       // name of the node that it depends on; may be empty
+	Problem       string                 `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"` // why the task could not start; empty: it could
+	Advice        string                 `protobuf:"bytes,3,opt,name=advice,proto3" json:"advice,omitempty"`   // the commands that resolve the problem
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NextStart) Reset() {
+	*x = NextStart{}
+	mi := &file_engine_api_cluster_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NextStart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NextStart) ProtoMessage() {}
+
+func (x *NextStart) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NextStart.ProtoReflect.Descriptor instead.
+func (*NextStart) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *NextStart) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NextStart) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *NextStart) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
+}
+
 type ListStacksRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1825,7 +1894,7 @@ type ListStacksRequest struct {
 
 func (x *ListStacksRequest) Reset() {
 	*x = ListStacksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[16]
+	mi := &file_engine_api_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +1906,7 @@ func (x *ListStacksRequest) String() string {
 func (*ListStacksRequest) ProtoMessage() {}
 
 func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[16]
+	mi := &file_engine_api_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +1919,7 @@ func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksRequest.ProtoReflect.Descriptor instead.
 func (*ListStacksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 type ListStacksResponse struct {
@@ -1862,7 +1931,7 @@ type ListStacksResponse struct {
 
 func (x *ListStacksResponse) Reset() {
 	*x = ListStacksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[17]
+	mi := &file_engine_api_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1874,7 +1943,7 @@ func (x *ListStacksResponse) String() string {
 func (*ListStacksResponse) ProtoMessage() {}
 
 func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[17]
+	mi := &file_engine_api_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1887,7 +1956,7 @@ func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksResponse.ProtoReflect.Descriptor instead.
 func (*ListStacksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListStacksResponse) GetStacks() []*StackStatus {
@@ -1906,7 +1975,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	mi := &file_engine_api_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +1987,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	mi := &file_engine_api_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2000,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListReleasesRequest) GetStack() string {
@@ -1950,7 +2019,7 @@ type ListReleasesResponse struct {
 
 func (x *ListReleasesResponse) Reset() {
 	*x = ListReleasesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[19]
+	mi := &file_engine_api_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1962,7 +2031,7 @@ func (x *ListReleasesResponse) String() string {
 func (*ListReleasesResponse) ProtoMessage() {}
 
 func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[19]
+	mi := &file_engine_api_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1975,7 +2044,7 @@ func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesResponse.ProtoReflect.Descriptor instead.
 func (*ListReleasesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListReleasesResponse) GetReleases() []*Release {
@@ -1998,7 +2067,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[20]
+	mi := &file_engine_api_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2010,7 +2079,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[20]
+	mi := &file_engine_api_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2023,7 +2092,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListTasksRequest) GetStack() string {
@@ -2073,7 +2142,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[21]
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2085,7 +2154,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[21]
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2098,7 +2167,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2150,7 +2219,7 @@ type TaskSummary struct {
 
 func (x *TaskSummary) Reset() {
 	*x = TaskSummary{}
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2162,7 +2231,7 @@ func (x *TaskSummary) String() string {
 func (*TaskSummary) ProtoMessage() {}
 
 func (x *TaskSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2175,7 +2244,7 @@ func (x *TaskSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSummary.ProtoReflect.Descriptor instead.
 func (*TaskSummary) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TaskSummary) GetId() string {
@@ -2271,7 +2340,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2283,7 +2352,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2296,7 +2365,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListServicesRequest) GetStack() string {
@@ -2315,7 +2384,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2327,7 +2396,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2340,7 +2409,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListServicesResponse) GetStacks() []*StackStatus {
@@ -2358,7 +2427,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2439,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2452,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 type ListNodesResponse struct {
@@ -2397,7 +2466,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2409,7 +2478,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2422,7 +2491,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListNodesResponse) GetNodes() []*Node {
@@ -2457,7 +2526,7 @@ type GetUsageRequest struct {
 
 func (x *GetUsageRequest) Reset() {
 	*x = GetUsageRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2538,7 @@ func (x *GetUsageRequest) String() string {
 func (*GetUsageRequest) ProtoMessage() {}
 
 func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2551,7 @@ func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetUsageRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetUsageRequest) GetStack() string {
@@ -2516,7 +2585,7 @@ type GetUsageResponse struct {
 
 func (x *GetUsageResponse) Reset() {
 	*x = GetUsageResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2528,7 +2597,7 @@ func (x *GetUsageResponse) String() string {
 func (*GetUsageResponse) ProtoMessage() {}
 
 func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2541,7 +2610,7 @@ func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageResponse.ProtoReflect.Descriptor instead.
 func (*GetUsageResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetUsageResponse) GetNodes() map[string]*NodeUsage {
@@ -2566,7 +2635,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2578,7 +2647,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2591,7 +2660,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 type GetMetricsResponse struct {
@@ -2603,7 +2672,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2615,7 +2684,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2628,7 +2697,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetMetricsResponse) GetText() []byte {
@@ -2646,7 +2715,7 @@ type ListNetworksRequest struct {
 
 func (x *ListNetworksRequest) Reset() {
 	*x = ListNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2727,7 @@ func (x *ListNetworksRequest) String() string {
 func (*ListNetworksRequest) ProtoMessage() {}
 
 func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2740,7 @@ func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksRequest.ProtoReflect.Descriptor instead.
 func (*ListNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 type ListNetworksResponse struct {
@@ -2683,7 +2752,7 @@ type ListNetworksResponse struct {
 
 func (x *ListNetworksResponse) Reset() {
 	*x = ListNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2764,7 @@ func (x *ListNetworksResponse) String() string {
 func (*ListNetworksResponse) ProtoMessage() {}
 
 func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2777,7 @@ func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksResponse.ProtoReflect.Descriptor instead.
 func (*ListNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListNetworksResponse) GetNetworks() []*NetworkStatus {
@@ -2730,7 +2799,7 @@ type NetworkStatus struct {
 
 func (x *NetworkStatus) Reset() {
 	*x = NetworkStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2742,7 +2811,7 @@ func (x *NetworkStatus) String() string {
 func (*NetworkStatus) ProtoMessage() {}
 
 func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2755,7 +2824,7 @@ func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkStatus.ProtoReflect.Descriptor instead.
 func (*NetworkStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NetworkStatus) GetNetwork() *Network {
@@ -2791,7 +2860,7 @@ type NetworkMember struct {
 
 func (x *NetworkMember) Reset() {
 	*x = NetworkMember{}
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2803,7 +2872,7 @@ func (x *NetworkMember) String() string {
 func (*NetworkMember) ProtoMessage() {}
 
 func (x *NetworkMember) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2816,7 +2885,7 @@ func (x *NetworkMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkMember.ProtoReflect.Descriptor instead.
 func (*NetworkMember) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NetworkMember) GetId() string {
@@ -2856,7 +2925,7 @@ type CheckNetworksRequest struct {
 
 func (x *CheckNetworksRequest) Reset() {
 	*x = CheckNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2868,7 +2937,7 @@ func (x *CheckNetworksRequest) String() string {
 func (*CheckNetworksRequest) ProtoMessage() {}
 
 func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2881,7 +2950,7 @@ func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksRequest.ProtoReflect.Descriptor instead.
 func (*CheckNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CheckNetworksRequest) GetFrom() string {
@@ -2900,7 +2969,7 @@ type CheckNetworksResponse struct {
 
 func (x *CheckNetworksResponse) Reset() {
 	*x = CheckNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +2981,7 @@ func (x *CheckNetworksResponse) String() string {
 func (*CheckNetworksResponse) ProtoMessage() {}
 
 func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +2994,7 @@ func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksResponse.ProtoReflect.Descriptor instead.
 func (*CheckNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CheckNetworksResponse) GetFindings() []*Finding {
@@ -2947,7 +3016,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2959,7 +3028,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2972,7 +3041,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListVolumesRequest) GetStack() string {
@@ -3013,7 +3082,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3025,7 +3094,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3038,7 +3107,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeStatus {
@@ -3070,13 +3139,14 @@ type VolumeStatus struct {
 	// Empty without a row; else: ok | new | missing | unowned | outdated | split | unreachable | stranded | trash
 	Condition     string `protobuf:"bytes,10,opt,name=condition,proto3" json:"condition,omitempty"`
 	Unpinned      bool   `protobuf:"varint,11,opt,name=unpinned,proto3" json:"unpinned,omitempty"` // its stack declares it as the same on every node, so it never has to move
+	Asleep        bool   `protobuf:"varint,12,opt,name=asleep,proto3" json:"asleep,omitempty"`     // one of its slots belongs to a sleeping service
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3088,7 +3158,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3101,7 +3171,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *VolumeStatus) GetId() string {
@@ -3181,6 +3251,13 @@ func (x *VolumeStatus) GetUnpinned() bool {
 	return false
 }
 
+func (x *VolumeStatus) GetAsleep() bool {
+	if x != nil {
+		return x.Asleep
+	}
+	return false
+}
+
 type RemoveVolumeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"` // stack/name
@@ -3191,7 +3268,7 @@ type RemoveVolumeRequest struct {
 
 func (x *RemoveVolumeRequest) Reset() {
 	*x = RemoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3203,7 +3280,7 @@ func (x *RemoveVolumeRequest) String() string {
 func (*RemoveVolumeRequest) ProtoMessage() {}
 
 func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3216,7 +3293,7 @@ func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RemoveVolumeRequest) GetVolume() string {
@@ -3245,7 +3322,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3334,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3347,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RemoveVolumeResponse) GetNodes() []string {
@@ -3314,7 +3391,7 @@ type VolumeRequest struct {
 
 func (x *VolumeRequest) Reset() {
 	*x = VolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3326,7 +3403,7 @@ func (x *VolumeRequest) String() string {
 func (*VolumeRequest) ProtoMessage() {}
 
 func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3339,7 +3416,7 @@ func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRequest.ProtoReflect.Descriptor instead.
 func (*VolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *VolumeRequest) GetVolume() string {
@@ -3380,7 +3457,7 @@ type VolumeResponse struct {
 
 func (x *VolumeResponse) Reset() {
 	*x = VolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3392,7 +3469,7 @@ func (x *VolumeResponse) String() string {
 func (*VolumeResponse) ProtoMessage() {}
 
 func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3405,7 +3482,7 @@ func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeResponse.ProtoReflect.Descriptor instead.
 func (*VolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *VolumeResponse) GetVolumes() []*Volume {
@@ -3434,7 +3511,7 @@ type MoveVolumeRequest struct {
 
 func (x *MoveVolumeRequest) Reset() {
 	*x = MoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3446,7 +3523,7 @@ func (x *MoveVolumeRequest) String() string {
 func (*MoveVolumeRequest) ProtoMessage() {}
 
 func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3459,7 +3536,7 @@ func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*MoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *MoveVolumeRequest) GetVolume() string {
@@ -3504,7 +3581,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3516,7 +3593,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3529,7 +3606,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *VolumeMove) GetOperation() string {
@@ -3586,7 +3663,7 @@ type RestoreVolumeRequest struct {
 
 func (x *RestoreVolumeRequest) Reset() {
 	*x = RestoreVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3598,7 +3675,7 @@ func (x *RestoreVolumeRequest) String() string {
 func (*RestoreVolumeRequest) ProtoMessage() {}
 
 func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3611,7 +3688,7 @@ func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RestoreVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RestoreVolumeRequest) GetVolume() string {
@@ -3682,7 +3759,7 @@ type VolumeRestore struct {
 
 func (x *VolumeRestore) Reset() {
 	*x = VolumeRestore{}
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3694,7 +3771,7 @@ func (x *VolumeRestore) String() string {
 func (*VolumeRestore) ProtoMessage() {}
 
 func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3707,7 +3784,7 @@ func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRestore.ProtoReflect.Descriptor instead.
 func (*VolumeRestore) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VolumeRestore) GetMove() *VolumeMove {
@@ -3744,7 +3821,7 @@ type RestoredVolume struct {
 
 func (x *RestoredVolume) Reset() {
 	*x = RestoredVolume{}
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3756,7 +3833,7 @@ func (x *RestoredVolume) String() string {
 func (*RestoredVolume) ProtoMessage() {}
 
 func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3769,7 +3846,7 @@ func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredVolume.ProtoReflect.Descriptor instead.
 func (*RestoredVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RestoredVolume) GetId() string {
@@ -3802,7 +3879,7 @@ type WatchVolumeOperationRequest struct {
 
 func (x *WatchVolumeOperationRequest) Reset() {
 	*x = WatchVolumeOperationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3814,7 +3891,7 @@ func (x *WatchVolumeOperationRequest) String() string {
 func (*WatchVolumeOperationRequest) ProtoMessage() {}
 
 func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3827,7 +3904,7 @@ func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchVolumeOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchVolumeOperationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *WatchVolumeOperationRequest) GetOperation() string {
@@ -3851,7 +3928,7 @@ type VolumeOperationStatus struct {
 
 func (x *VolumeOperationStatus) Reset() {
 	*x = VolumeOperationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3863,7 +3940,7 @@ func (x *VolumeOperationStatus) String() string {
 func (*VolumeOperationStatus) ProtoMessage() {}
 
 func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3876,7 +3953,7 @@ func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperationStatus.ProtoReflect.Descriptor instead.
 func (*VolumeOperationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *VolumeOperationStatus) GetVolumes() []*Volume {
@@ -3923,7 +4000,7 @@ type InspectServiceRequest struct {
 
 func (x *InspectServiceRequest) Reset() {
 	*x = InspectServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3935,7 +4012,7 @@ func (x *InspectServiceRequest) String() string {
 func (*InspectServiceRequest) ProtoMessage() {}
 
 func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3948,7 +4025,7 @@ func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceRequest.ProtoReflect.Descriptor instead.
 func (*InspectServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *InspectServiceRequest) GetService() string {
@@ -3974,7 +4051,7 @@ type InspectServiceResponse struct {
 
 func (x *InspectServiceResponse) Reset() {
 	*x = InspectServiceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3986,7 +4063,7 @@ func (x *InspectServiceResponse) String() string {
 func (*InspectServiceResponse) ProtoMessage() {}
 
 func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3999,7 +4076,7 @@ func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceResponse.ProtoReflect.Descriptor instead.
 func (*InspectServiceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *InspectServiceResponse) GetService() *Service {
@@ -4062,7 +4139,7 @@ type SetStackRequest struct {
 
 func (x *SetStackRequest) Reset() {
 	*x = SetStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4074,7 +4151,7 @@ func (x *SetStackRequest) String() string {
 func (*SetStackRequest) ProtoMessage() {}
 
 func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4087,7 +4164,7 @@ func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackRequest.ProtoReflect.Descriptor instead.
 func (*SetStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetStackRequest) GetName() string {
@@ -4119,7 +4196,7 @@ type SetStackResponse struct {
 
 func (x *SetStackResponse) Reset() {
 	*x = SetStackResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4131,7 +4208,7 @@ func (x *SetStackResponse) String() string {
 func (*SetStackResponse) ProtoMessage() {}
 
 func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4144,7 +4221,7 @@ func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackResponse.ProtoReflect.Descriptor instead.
 func (*SetStackResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 type RollbackStackRequest struct {
@@ -4162,7 +4239,7 @@ type RollbackStackRequest struct {
 
 func (x *RollbackStackRequest) Reset() {
 	*x = RollbackStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4174,7 +4251,7 @@ func (x *RollbackStackRequest) String() string {
 func (*RollbackStackRequest) ProtoMessage() {}
 
 func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4187,7 +4264,7 @@ func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RollbackStackRequest) GetStack() string {
@@ -4237,7 +4314,7 @@ type ScaleServiceRequest struct {
 
 func (x *ScaleServiceRequest) Reset() {
 	*x = ScaleServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4326,7 @@ func (x *ScaleServiceRequest) String() string {
 func (*ScaleServiceRequest) ProtoMessage() {}
 
 func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4339,7 @@ func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleServiceRequest.ProtoReflect.Descriptor instead.
 func (*ScaleServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ScaleServiceRequest) GetService() string {
@@ -4303,7 +4380,7 @@ type GetScalingRequest struct {
 
 func (x *GetScalingRequest) Reset() {
 	*x = GetScalingRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4315,7 +4392,7 @@ func (x *GetScalingRequest) String() string {
 func (*GetScalingRequest) ProtoMessage() {}
 
 func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4328,7 +4405,7 @@ func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingRequest.ProtoReflect.Descriptor instead.
 func (*GetScalingRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GetScalingRequest) GetService() string {
@@ -4362,7 +4439,7 @@ type GetScalingResponse struct {
 
 func (x *GetScalingResponse) Reset() {
 	*x = GetScalingResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4374,7 +4451,7 @@ func (x *GetScalingResponse) String() string {
 func (*GetScalingResponse) ProtoMessage() {}
 
 func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4387,7 +4464,7 @@ func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingResponse.ProtoReflect.Descriptor instead.
 func (*GetScalingResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GetScalingResponse) GetSpec() *AutoscaleSpec {
@@ -4462,7 +4539,7 @@ type RestartServiceRequest struct {
 
 func (x *RestartServiceRequest) Reset() {
 	*x = RestartServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4474,7 +4551,7 @@ func (x *RestartServiceRequest) String() string {
 func (*RestartServiceRequest) ProtoMessage() {}
 
 func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4487,7 +4564,7 @@ func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartServiceRequest.ProtoReflect.Descriptor instead.
 func (*RestartServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RestartServiceRequest) GetService() string {
@@ -4510,7 +4587,7 @@ type RollbackServiceRequest struct {
 
 func (x *RollbackServiceRequest) Reset() {
 	*x = RollbackServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4522,7 +4599,7 @@ func (x *RollbackServiceRequest) String() string {
 func (*RollbackServiceRequest) ProtoMessage() {}
 
 func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4535,7 +4612,7 @@ func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackServiceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RollbackServiceRequest) GetService() string {
@@ -4569,7 +4646,7 @@ type RemoveServiceRequest struct {
 
 func (x *RemoveServiceRequest) Reset() {
 	*x = RemoveServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4581,7 +4658,7 @@ func (x *RemoveServiceRequest) String() string {
 func (*RemoveServiceRequest) ProtoMessage() {}
 
 func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4594,7 +4671,7 @@ func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RemoveServiceRequest) GetService() string {
@@ -4622,7 +4699,7 @@ type SignalRolloutRequest struct {
 
 func (x *SignalRolloutRequest) Reset() {
 	*x = SignalRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4634,7 +4711,7 @@ func (x *SignalRolloutRequest) String() string {
 func (*SignalRolloutRequest) ProtoMessage() {}
 
 func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4647,7 +4724,7 @@ func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutRequest.ProtoReflect.Descriptor instead.
 func (*SignalRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SignalRolloutRequest) GetService() string {
@@ -4680,7 +4757,7 @@ type SignalRolloutResponse struct {
 
 func (x *SignalRolloutResponse) Reset() {
 	*x = SignalRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +4769,7 @@ func (x *SignalRolloutResponse) String() string {
 func (*SignalRolloutResponse) ProtoMessage() {}
 
 func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +4782,7 @@ func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutResponse.ProtoReflect.Descriptor instead.
 func (*SignalRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SignalRolloutResponse) GetFull() bool {
@@ -4725,7 +4802,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4737,7 +4814,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4750,7 +4827,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListJobsRequest) GetStack() string {
@@ -4776,7 +4853,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4788,7 +4865,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4801,7 +4878,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListJobsResponse) GetJobs() []*JobStatus {
@@ -4827,7 +4904,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4839,7 +4916,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4852,7 +4929,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *JobStatus) GetId() string {
@@ -4914,7 +4991,7 @@ type RunJobRequest struct {
 
 func (x *RunJobRequest) Reset() {
 	*x = RunJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4926,7 +5003,7 @@ func (x *RunJobRequest) String() string {
 func (*RunJobRequest) ProtoMessage() {}
 
 func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4939,7 +5016,7 @@ func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobRequest.ProtoReflect.Descriptor instead.
 func (*RunJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RunJobRequest) GetJob() string {
@@ -4965,7 +5042,7 @@ type RunJobResponse struct {
 
 func (x *RunJobResponse) Reset() {
 	*x = RunJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4977,7 +5054,7 @@ func (x *RunJobResponse) String() string {
 func (*RunJobResponse) ProtoMessage() {}
 
 func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4990,7 +5067,7 @@ func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobResponse.ProtoReflect.Descriptor instead.
 func (*RunJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RunJobResponse) GetNumber() uint64 {
@@ -5009,7 +5086,7 @@ type CancelJobRequest struct {
 
 func (x *CancelJobRequest) Reset() {
 	*x = CancelJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5021,7 +5098,7 @@ func (x *CancelJobRequest) String() string {
 func (*CancelJobRequest) ProtoMessage() {}
 
 func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5034,7 +5111,7 @@ func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobRequest.ProtoReflect.Descriptor instead.
 func (*CancelJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *CancelJobRequest) GetJob() string {
@@ -5053,7 +5130,7 @@ type CancelJobResponse struct {
 
 func (x *CancelJobResponse) Reset() {
 	*x = CancelJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5065,7 +5142,7 @@ func (x *CancelJobResponse) String() string {
 func (*CancelJobResponse) ProtoMessage() {}
 
 func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5078,7 +5155,7 @@ func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobResponse.ProtoReflect.Descriptor instead.
 func (*CancelJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CancelJobResponse) GetNumber() uint64 {
@@ -5097,7 +5174,7 @@ type WatchRolloutRequest struct {
 
 func (x *WatchRolloutRequest) Reset() {
 	*x = WatchRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5109,7 +5186,7 @@ func (x *WatchRolloutRequest) String() string {
 func (*WatchRolloutRequest) ProtoMessage() {}
 
 func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5122,7 +5199,7 @@ func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRolloutRequest.ProtoReflect.Descriptor instead.
 func (*WatchRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *WatchRolloutRequest) GetService() string {
@@ -5152,7 +5229,7 @@ type RolloutStatus struct {
 
 func (x *RolloutStatus) Reset() {
 	*x = RolloutStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5164,7 +5241,7 @@ func (x *RolloutStatus) String() string {
 func (*RolloutStatus) ProtoMessage() {}
 
 func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5177,7 +5254,7 @@ func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutStatus.ProtoReflect.Descriptor instead.
 func (*RolloutStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RolloutStatus) GetService() string {
@@ -5275,7 +5352,7 @@ type TrafficSplit struct {
 
 func (x *TrafficSplit) Reset() {
 	*x = TrafficSplit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5287,7 +5364,7 @@ func (x *TrafficSplit) String() string {
 func (*TrafficSplit) ProtoMessage() {}
 
 func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5300,7 +5377,7 @@ func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSplit.ProtoReflect.Descriptor instead.
 func (*TrafficSplit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *TrafficSplit) GetSteered() bool {
@@ -5354,7 +5431,7 @@ type PreviewRolloutRequest struct {
 
 func (x *PreviewRolloutRequest) Reset() {
 	*x = PreviewRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5366,7 +5443,7 @@ func (x *PreviewRolloutRequest) String() string {
 func (*PreviewRolloutRequest) ProtoMessage() {}
 
 func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5379,7 +5456,7 @@ func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PreviewRolloutRequest) GetService() string {
@@ -5408,7 +5485,7 @@ type PreviewRolloutResponse struct {
 
 func (x *PreviewRolloutResponse) Reset() {
 	*x = PreviewRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5420,7 +5497,7 @@ func (x *PreviewRolloutResponse) String() string {
 func (*PreviewRolloutResponse) ProtoMessage() {}
 
 func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5433,7 +5510,7 @@ func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PreviewRolloutResponse) GetRollout() string {
@@ -5495,7 +5572,7 @@ type SlotStatus struct {
 
 func (x *SlotStatus) Reset() {
 	*x = SlotStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5507,7 +5584,7 @@ func (x *SlotStatus) String() string {
 func (*SlotStatus) ProtoMessage() {}
 
 func (x *SlotStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5520,7 +5597,7 @@ func (x *SlotStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotStatus.ProtoReflect.Descriptor instead.
 func (*SlotStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SlotStatus) GetId() string {
@@ -5596,7 +5673,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5608,7 +5685,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5621,7 +5698,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Signal) GetName() string {
@@ -5656,7 +5733,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5668,7 +5745,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5681,7 +5758,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *LogsRequest) GetStack() string {
@@ -5763,7 +5840,7 @@ type SetLogArchiveRequest struct {
 
 func (x *SetLogArchiveRequest) Reset() {
 	*x = SetLogArchiveRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5775,7 +5852,7 @@ func (x *SetLogArchiveRequest) String() string {
 func (*SetLogArchiveRequest) ProtoMessage() {}
 
 func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5788,7 +5865,7 @@ func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveRequest.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SetLogArchiveRequest) GetSize() uint64 {
@@ -5806,7 +5883,7 @@ type SetLogArchiveResponse struct {
 
 func (x *SetLogArchiveResponse) Reset() {
 	*x = SetLogArchiveResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5818,7 +5895,7 @@ func (x *SetLogArchiveResponse) String() string {
 func (*SetLogArchiveResponse) ProtoMessage() {}
 
 func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5831,7 +5908,7 @@ func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveResponse.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 type PreviewLossRequest struct {
@@ -5843,7 +5920,7 @@ type PreviewLossRequest struct {
 
 func (x *PreviewLossRequest) Reset() {
 	*x = PreviewLossRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5855,7 +5932,7 @@ func (x *PreviewLossRequest) String() string {
 func (*PreviewLossRequest) ProtoMessage() {}
 
 func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5868,7 +5945,7 @@ func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossRequest.ProtoReflect.Descriptor instead.
 func (*PreviewLossRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PreviewLossRequest) GetNode() string {
@@ -5889,7 +5966,7 @@ type PreviewLossResponse struct {
 
 func (x *PreviewLossResponse) Reset() {
 	*x = PreviewLossResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5901,7 +5978,7 @@ func (x *PreviewLossResponse) String() string {
 func (*PreviewLossResponse) ProtoMessage() {}
 
 func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5914,7 +5991,7 @@ func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossResponse.ProtoReflect.Descriptor instead.
 func (*PreviewLossResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PreviewLossResponse) GetTasks() []*PlannedTask {
@@ -5947,7 +6024,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5959,7 +6036,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5972,7 +6049,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -5997,7 +6074,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6009,7 +6086,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6022,7 +6099,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Explanation) GetService() string {
@@ -6071,7 +6148,7 @@ type DependencyStatus struct {
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6160,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6173,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -6134,7 +6211,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6146,7 +6223,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6159,7 +6236,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -6208,7 +6285,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6220,7 +6297,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6233,7 +6310,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -6260,7 +6337,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6272,7 +6349,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6285,7 +6362,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -6314,7 +6391,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6326,7 +6403,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6339,7 +6416,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -6379,7 +6456,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6391,7 +6468,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6404,7 +6481,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -6423,7 +6500,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6435,7 +6512,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6448,7 +6525,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -6472,7 +6549,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6484,7 +6561,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6497,7 +6574,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -6550,7 +6627,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6562,7 +6639,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6575,7 +6652,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -6609,7 +6686,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6621,7 +6698,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6634,7 +6711,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -6674,7 +6751,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6686,7 +6763,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6699,7 +6776,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -6804,7 +6881,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6816,7 +6893,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6829,7 +6906,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -6862,7 +6939,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6874,7 +6951,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6887,7 +6964,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -6905,7 +6982,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6917,7 +6994,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6930,7 +7007,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 type ListSecretsResponse struct {
@@ -6942,7 +7019,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6954,7 +7031,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6967,7 +7044,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -6986,7 +7063,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6998,7 +7075,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7011,7 +7088,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -7030,7 +7107,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7042,7 +7119,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7055,7 +7132,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -7074,7 +7151,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7086,7 +7163,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7099,7 +7176,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -7117,7 +7194,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7129,7 +7206,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7142,7 +7219,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 type RotateSecretRequest struct {
@@ -7160,7 +7237,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7172,7 +7249,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7185,7 +7262,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -7234,7 +7311,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7246,7 +7323,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7259,7 +7336,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -7293,7 +7370,7 @@ type StartSecretRotationRequest struct {
 
 func (x *StartSecretRotationRequest) Reset() {
 	*x = StartSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7305,7 +7382,7 @@ func (x *StartSecretRotationRequest) String() string {
 func (*StartSecretRotationRequest) ProtoMessage() {}
 
 func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7318,7 +7395,7 @@ func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *StartSecretRotationRequest) GetName() string {
@@ -7344,7 +7421,7 @@ type StartSecretRotationResponse struct {
 
 func (x *StartSecretRotationResponse) Reset() {
 	*x = StartSecretRotationResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7356,7 +7433,7 @@ func (x *StartSecretRotationResponse) String() string {
 func (*StartSecretRotationResponse) ProtoMessage() {}
 
 func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7369,7 +7446,7 @@ func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationResponse.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *StartSecretRotationResponse) GetRotation() *SecretRotation {
@@ -7388,7 +7465,7 @@ type WatchSecretRotationRequest struct {
 
 func (x *WatchSecretRotationRequest) Reset() {
 	*x = WatchSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7400,7 +7477,7 @@ func (x *WatchSecretRotationRequest) String() string {
 func (*WatchSecretRotationRequest) ProtoMessage() {}
 
 func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7413,7 +7490,7 @@ func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*WatchSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *WatchSecretRotationRequest) GetName() string {
@@ -7433,7 +7510,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7445,7 +7522,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7458,7 +7535,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *SecretRotationStatus) GetRotation() *SecretRotation {
@@ -7484,7 +7561,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7496,7 +7573,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7509,7 +7586,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -7530,7 +7607,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7542,7 +7619,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7555,7 +7632,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -7592,7 +7669,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7604,7 +7681,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7617,7 +7694,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -7664,7 +7741,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7676,7 +7753,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7689,7 +7766,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -7710,7 +7787,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7722,7 +7799,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7735,7 +7812,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -7767,7 +7844,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7779,7 +7856,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7792,7 +7869,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 type RebalanceRequest struct {
@@ -7805,7 +7882,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7817,7 +7894,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7830,7 +7907,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -7857,7 +7934,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7869,7 +7946,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7882,7 +7959,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -7913,7 +7990,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7925,7 +8002,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7938,7 +8015,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Move) GetTaskId() string {
@@ -7987,7 +8064,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7999,7 +8076,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8012,7 +8089,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -8047,7 +8124,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8059,7 +8136,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8072,7 +8149,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -8111,7 +8188,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8123,7 +8200,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8136,7 +8213,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -8196,7 +8273,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8208,7 +8285,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8221,7 +8298,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 type RotateCAResponse struct {
@@ -8232,7 +8309,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8244,7 +8321,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8257,7 +8334,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 type AutolockRequest struct {
@@ -8270,7 +8347,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8282,7 +8359,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8295,7 +8372,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -8321,7 +8398,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8333,7 +8410,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8346,7 +8423,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -8364,7 +8441,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8376,7 +8453,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8389,7 +8466,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 type UnlockKeyResponse struct {
@@ -8401,7 +8478,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8413,7 +8490,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8426,7 +8503,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -8449,7 +8526,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8461,7 +8538,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8474,7 +8551,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -8526,7 +8603,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8538,7 +8615,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8551,7 +8628,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -8604,7 +8681,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8616,7 +8693,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8629,7 +8706,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -8647,7 +8724,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8659,7 +8736,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8672,7 +8749,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -8726,7 +8803,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8738,7 +8815,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8751,7 +8828,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -8769,7 +8846,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8781,7 +8858,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8794,7 +8871,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 type RenewOperatorRequest struct {
@@ -8806,7 +8883,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8818,7 +8895,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8831,7 +8908,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -8858,7 +8935,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8870,7 +8947,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8883,7 +8960,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -8959,7 +9036,7 @@ type ChangeAllowanceRequest struct {
 
 func (x *ChangeAllowanceRequest) Reset() {
 	*x = ChangeAllowanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8971,7 +9048,7 @@ func (x *ChangeAllowanceRequest) String() string {
 func (*ChangeAllowanceRequest) ProtoMessage() {}
 
 func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8984,7 +9061,7 @@ func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAllowanceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeAllowanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ChangeAllowanceRequest) GetHolder() string {
@@ -9051,7 +9128,7 @@ type ListAllowancesRequest struct {
 
 func (x *ListAllowancesRequest) Reset() {
 	*x = ListAllowancesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9063,7 +9140,7 @@ func (x *ListAllowancesRequest) String() string {
 func (*ListAllowancesRequest) ProtoMessage() {}
 
 func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9076,7 +9153,7 @@ func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesRequest.ProtoReflect.Descriptor instead.
 func (*ListAllowancesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 type ListAllowancesResponse struct {
@@ -9088,7 +9165,7 @@ type ListAllowancesResponse struct {
 
 func (x *ListAllowancesResponse) Reset() {
 	*x = ListAllowancesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9100,7 +9177,7 @@ func (x *ListAllowancesResponse) String() string {
 func (*ListAllowancesResponse) ProtoMessage() {}
 
 func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9113,7 +9190,7 @@ func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesResponse.ProtoReflect.Descriptor instead.
 func (*ListAllowancesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListAllowancesResponse) GetAllowances() []*Allowance {
@@ -9133,7 +9210,7 @@ type PutCiRuleRequest struct {
 
 func (x *PutCiRuleRequest) Reset() {
 	*x = PutCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9145,7 +9222,7 @@ func (x *PutCiRuleRequest) String() string {
 func (*PutCiRuleRequest) ProtoMessage() {}
 
 func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9158,7 +9235,7 @@ func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*PutCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *PutCiRuleRequest) GetRule() *CiRule {
@@ -9183,7 +9260,7 @@ type ListCiRulesRequest struct {
 
 func (x *ListCiRulesRequest) Reset() {
 	*x = ListCiRulesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9195,7 +9272,7 @@ func (x *ListCiRulesRequest) String() string {
 func (*ListCiRulesRequest) ProtoMessage() {}
 
 func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9208,7 +9285,7 @@ func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListCiRulesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 type ListCiRulesResponse struct {
@@ -9220,7 +9297,7 @@ type ListCiRulesResponse struct {
 
 func (x *ListCiRulesResponse) Reset() {
 	*x = ListCiRulesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9232,7 +9309,7 @@ func (x *ListCiRulesResponse) String() string {
 func (*ListCiRulesResponse) ProtoMessage() {}
 
 func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9245,7 +9322,7 @@ func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListCiRulesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListCiRulesResponse) GetRules() []*CiRule {
@@ -9264,7 +9341,7 @@ type DeleteCiRuleRequest struct {
 
 func (x *DeleteCiRuleRequest) Reset() {
 	*x = DeleteCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9276,7 +9353,7 @@ func (x *DeleteCiRuleRequest) String() string {
 func (*DeleteCiRuleRequest) ProtoMessage() {}
 
 func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9289,7 +9366,7 @@ func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DeleteCiRuleRequest) GetName() string {
@@ -9307,7 +9384,7 @@ type DeleteCiRuleResponse struct {
 
 func (x *DeleteCiRuleResponse) Reset() {
 	*x = DeleteCiRuleResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9319,7 +9396,7 @@ func (x *DeleteCiRuleResponse) String() string {
 func (*DeleteCiRuleResponse) ProtoMessage() {}
 
 func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9332,7 +9409,7 @@ func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 type ListOperatorsRequest struct {
@@ -9343,7 +9420,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9355,7 +9432,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9368,7 +9445,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 type ListOperatorsResponse struct {
@@ -9380,7 +9457,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9392,7 +9469,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9405,7 +9482,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -9424,7 +9501,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9436,7 +9513,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9449,7 +9526,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -9467,7 +9544,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9479,7 +9556,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9492,7 +9569,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 type BackupRequest struct {
@@ -9503,7 +9580,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9515,7 +9592,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9528,7 +9605,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 type BackupChunk struct {
@@ -9540,7 +9617,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9552,7 +9629,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9565,7 +9642,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -9583,7 +9660,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9595,7 +9672,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9608,7 +9685,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 type ListRoutesResponse struct {
@@ -9620,7 +9697,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9632,7 +9709,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9645,7 +9722,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -9673,7 +9750,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9685,7 +9762,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9698,7 +9775,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -9781,7 +9858,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9793,7 +9870,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9806,7 +9883,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -9881,7 +9958,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9893,7 +9970,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9906,7 +9983,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -9924,7 +10001,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9936,7 +10013,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9949,7 +10026,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 type RenewRouteRequest struct {
@@ -9961,7 +10038,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9973,7 +10050,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9986,7 +10063,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -10004,7 +10081,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10016,7 +10093,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10029,7 +10106,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 type AuditRequest struct {
@@ -10042,7 +10119,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10054,7 +10131,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10067,7 +10144,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -10093,7 +10170,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10105,7 +10182,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10118,7 +10195,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -10143,7 +10220,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10155,7 +10232,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10168,7 +10245,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -10228,7 +10305,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10240,7 +10317,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10253,7 +10330,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 type ListWebhooksRequest struct {
@@ -10264,7 +10341,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10276,7 +10353,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10289,7 +10366,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 type ListWebhooksResponse struct {
@@ -10301,7 +10378,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10313,7 +10390,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10326,7 +10403,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -10345,7 +10422,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10357,7 +10434,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10370,7 +10447,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -10388,7 +10465,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10400,7 +10477,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10413,7 +10490,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 type TestWebhookRequest struct {
@@ -10425,7 +10502,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10437,7 +10514,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10450,7 +10527,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -10468,7 +10545,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10480,7 +10557,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10493,7 +10570,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 type SetMaintenanceRequest struct {
@@ -10508,7 +10585,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10520,7 +10597,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10533,7 +10610,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -10574,7 +10651,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10586,7 +10663,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10599,7 +10676,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -10624,7 +10701,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10636,7 +10713,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10649,7 +10726,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -10663,7 +10740,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10675,7 +10752,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10688,7 +10765,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -10728,7 +10805,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10740,7 +10817,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10753,7 +10830,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -10835,7 +10912,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10847,7 +10924,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10860,7 +10937,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -10879,7 +10956,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10891,7 +10968,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10904,7 +10981,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -11071,7 +11148,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0estable_release\x18\r \x01(\x04R\rstableRelease\x12\x14\n" +
 	"\x05ahead\x18\x0e \x03(\tR\x05ahead\x12\x1d\n" +
 	"\n" +
-	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\xbb\a\n" +
+	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\xee\a\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -11101,10 +11178,16 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"hand_overs\x18\x19 \x03(\v2%.orch.v1.ServiceStatus.HandOversEntryR\thandOvers\x124\n" +
 	"\tautoscale\x18\x1a \x01(\v2\x16.orch.v1.AutoscaleSpecR\tautoscale\x12\x16\n" +
-	"\x06pinned\x18\x1b \x01(\bR\x06pinned\x1a<\n" +
+	"\x06pinned\x18\x1b \x01(\bR\x06pinned\x121\n" +
+	"\n" +
+	"next_start\x18\x1c \x01(\v2\x12.orch.v1.NextStartR\tnextStart\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x13\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Q\n" +
+	"\tNextStart\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x16\n" +
+	"\x06advice\x18\x03 \x01(\tR\x06advice\"\x13\n" +
 	"\x11ListStacksRequest\"B\n" +
 	"\x12ListStacksResponse\x12,\n" +
 	"\x06stacks\x18\x01 \x03(\v2\x14.orch.v1.StackStatusR\x06stacks\"+\n" +
@@ -11201,7 +11284,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06silent\x18\x02 \x03(\v2(.orch.v1.ListVolumesResponse.SilentEntryR\x06silent\x1a9\n" +
 	"\vSilentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa9\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc1\x02\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -11214,7 +11297,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06advice\x18\t \x01(\tR\x06advice\x12\x1c\n" +
 	"\tcondition\x18\n" +
 	" \x01(\tR\tcondition\x12\x1a\n" +
-	"\bunpinned\x18\v \x01(\bR\bunpinnedB\a\n" +
+	"\bunpinned\x18\v \x01(\bR\bunpinned\x12\x16\n" +
+	"\x06asleep\x18\f \x01(\bR\x06asleepB\a\n" +
 	"\x05_size\"A\n" +
 	"\x13RemoveVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -11958,7 +12042,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 188)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 189)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
@@ -11976,667 +12060,669 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*WatchStackRequest)(nil),           // 13: orch.v1.WatchStackRequest
 	(*StackStatus)(nil),                 // 14: orch.v1.StackStatus
 	(*ServiceStatus)(nil),               // 15: orch.v1.ServiceStatus
-	(*ListStacksRequest)(nil),           // 16: orch.v1.ListStacksRequest
-	(*ListStacksResponse)(nil),          // 17: orch.v1.ListStacksResponse
-	(*ListReleasesRequest)(nil),         // 18: orch.v1.ListReleasesRequest
-	(*ListReleasesResponse)(nil),        // 19: orch.v1.ListReleasesResponse
-	(*ListTasksRequest)(nil),            // 20: orch.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),           // 21: orch.v1.ListTasksResponse
-	(*TaskSummary)(nil),                 // 22: orch.v1.TaskSummary
-	(*ListServicesRequest)(nil),         // 23: orch.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),        // 24: orch.v1.ListServicesResponse
-	(*ListNodesRequest)(nil),            // 25: orch.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),           // 26: orch.v1.ListNodesResponse
-	(*GetUsageRequest)(nil),             // 27: orch.v1.GetUsageRequest
-	(*GetUsageResponse)(nil),            // 28: orch.v1.GetUsageResponse
-	(*GetMetricsRequest)(nil),           // 29: orch.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),          // 30: orch.v1.GetMetricsResponse
-	(*ListNetworksRequest)(nil),         // 31: orch.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),        // 32: orch.v1.ListNetworksResponse
-	(*NetworkStatus)(nil),               // 33: orch.v1.NetworkStatus
-	(*NetworkMember)(nil),               // 34: orch.v1.NetworkMember
-	(*CheckNetworksRequest)(nil),        // 35: orch.v1.CheckNetworksRequest
-	(*CheckNetworksResponse)(nil),       // 36: orch.v1.CheckNetworksResponse
-	(*ListVolumesRequest)(nil),          // 37: orch.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),         // 38: orch.v1.ListVolumesResponse
-	(*VolumeStatus)(nil),                // 39: orch.v1.VolumeStatus
-	(*RemoveVolumeRequest)(nil),         // 40: orch.v1.RemoveVolumeRequest
-	(*RemoveVolumeResponse)(nil),        // 41: orch.v1.RemoveVolumeResponse
-	(*VolumeRequest)(nil),               // 42: orch.v1.VolumeRequest
-	(*VolumeResponse)(nil),              // 43: orch.v1.VolumeResponse
-	(*MoveVolumeRequest)(nil),           // 44: orch.v1.MoveVolumeRequest
-	(*VolumeMove)(nil),                  // 45: orch.v1.VolumeMove
-	(*RestoreVolumeRequest)(nil),        // 46: orch.v1.RestoreVolumeRequest
-	(*VolumeRestore)(nil),               // 47: orch.v1.VolumeRestore
-	(*RestoredVolume)(nil),              // 48: orch.v1.RestoredVolume
-	(*WatchVolumeOperationRequest)(nil), // 49: orch.v1.WatchVolumeOperationRequest
-	(*VolumeOperationStatus)(nil),       // 50: orch.v1.VolumeOperationStatus
-	(*InspectServiceRequest)(nil),       // 51: orch.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),      // 52: orch.v1.InspectServiceResponse
-	(*SetStackRequest)(nil),             // 53: orch.v1.SetStackRequest
-	(*SetStackResponse)(nil),            // 54: orch.v1.SetStackResponse
-	(*RollbackStackRequest)(nil),        // 55: orch.v1.RollbackStackRequest
-	(*ScaleServiceRequest)(nil),         // 56: orch.v1.ScaleServiceRequest
-	(*GetScalingRequest)(nil),           // 57: orch.v1.GetScalingRequest
-	(*GetScalingResponse)(nil),          // 58: orch.v1.GetScalingResponse
-	(*RestartServiceRequest)(nil),       // 59: orch.v1.RestartServiceRequest
-	(*RollbackServiceRequest)(nil),      // 60: orch.v1.RollbackServiceRequest
-	(*RemoveServiceRequest)(nil),        // 61: orch.v1.RemoveServiceRequest
-	(*SignalRolloutRequest)(nil),        // 62: orch.v1.SignalRolloutRequest
-	(*SignalRolloutResponse)(nil),       // 63: orch.v1.SignalRolloutResponse
-	(*ListJobsRequest)(nil),             // 64: orch.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),            // 65: orch.v1.ListJobsResponse
-	(*JobStatus)(nil),                   // 66: orch.v1.JobStatus
-	(*RunJobRequest)(nil),               // 67: orch.v1.RunJobRequest
-	(*RunJobResponse)(nil),              // 68: orch.v1.RunJobResponse
-	(*CancelJobRequest)(nil),            // 69: orch.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),           // 70: orch.v1.CancelJobResponse
-	(*WatchRolloutRequest)(nil),         // 71: orch.v1.WatchRolloutRequest
-	(*RolloutStatus)(nil),               // 72: orch.v1.RolloutStatus
-	(*TrafficSplit)(nil),                // 73: orch.v1.TrafficSplit
-	(*PreviewRolloutRequest)(nil),       // 74: orch.v1.PreviewRolloutRequest
-	(*PreviewRolloutResponse)(nil),      // 75: orch.v1.PreviewRolloutResponse
-	(*SlotStatus)(nil),                  // 76: orch.v1.SlotStatus
-	(*Signal)(nil),                      // 77: orch.v1.Signal
-	(*LogsRequest)(nil),                 // 78: orch.v1.LogsRequest
-	(*SetLogArchiveRequest)(nil),        // 79: orch.v1.SetLogArchiveRequest
-	(*SetLogArchiveResponse)(nil),       // 80: orch.v1.SetLogArchiveResponse
-	(*PreviewLossRequest)(nil),          // 81: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),         // 82: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),              // 83: orch.v1.ExplainRequest
-	(*Explanation)(nil),                 // 84: orch.v1.Explanation
-	(*DependencyStatus)(nil),            // 85: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),             // 86: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                     // 87: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),          // 88: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),         // 89: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),          // 90: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),         // 91: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                // 92: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),        // 93: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),               // 94: orch.v1.EventsRequest
-	(*Event)(nil),                       // 95: orch.v1.Event
-	(*PutSecretRequest)(nil),            // 96: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),           // 97: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),          // 98: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),         // 99: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),         // 100: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),        // 101: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),         // 102: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),        // 103: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),         // 104: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),        // 105: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),  // 106: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil), // 107: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),  // 108: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),        // 109: orch.v1.SecretRotationStatus
-	(*InspectNodeRequest)(nil),          // 110: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),         // 111: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),           // 112: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),          // 113: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),           // 114: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),          // 115: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),            // 116: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 117: orch.v1.RebalanceResponse
-	(*Move)(nil),                        // 118: orch.v1.Move
-	(*CreateTokenRequest)(nil),          // 119: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),         // 120: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                // 121: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),             // 122: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),            // 123: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),             // 124: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),            // 125: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),            // 126: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),           // 127: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),          // 128: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                // 129: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),             // 130: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                   // 131: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),             // 132: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),            // 133: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),        // 134: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),         // 135: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),      // 136: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),       // 137: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),      // 138: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),            // 139: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),          // 140: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),         // 141: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),         // 142: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),        // 143: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),        // 144: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),       // 145: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),       // 146: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),      // 147: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),               // 148: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                 // 149: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),           // 150: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),          // 151: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                 // 152: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),           // 153: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),           // 154: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),          // 155: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),           // 156: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),          // 157: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                // 158: orch.v1.AuditRequest
-	(*AuditResponse)(nil),               // 159: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),           // 160: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),          // 161: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),         // 162: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),        // 163: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),        // 164: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),       // 165: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),          // 166: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),         // 167: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),       // 168: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),      // 169: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),     // 170: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),         // 171: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),     // 172: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),      // 173: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),     // 174: orch.v1.CreateLoginLinkResponse
-	nil,                                 // 175: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                 // 176: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                 // 177: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 178: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 179: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 180: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 181: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 182: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 183: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 184: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 185: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 186: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 187: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 188: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 189: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 190: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 191: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 192: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                 // 193: orch.v1.BuiltImages
-	(*Change)(nil),                      // 194: orch.v1.Change
-	(*StackSpec)(nil),                   // 195: orch.v1.StackSpec
-	(*Reach)(nil),                       // 196: orch.v1.Reach
-	(*Source)(nil),                      // 197: orch.v1.Source
-	(*Image)(nil),                       // 198: orch.v1.Image
-	(*Op)(nil),                          // 199: orch.v1.Op
-	(*Volume)(nil),                      // 200: orch.v1.Volume
-	(*Rollout)(nil),                     // 201: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 202: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 203: orch.v1.AutoscaleSpec
-	(*Release)(nil),                     // 204: orch.v1.Release
-	(*Task)(nil),                        // 205: orch.v1.Task
-	(*SidecarStatus)(nil),               // 206: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 207: orch.v1.Node
-	(*Network)(nil),                     // 208: orch.v1.Network
-	(*Finding)(nil),                     // 209: orch.v1.Finding
-	(*Backup)(nil),                      // 210: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 211: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 212: orch.v1.BackupWork
-	(*Service)(nil),                     // 213: orch.v1.Service
-	(*Slot)(nil),                        // 214: orch.v1.Slot
-	(*Scale)(nil),                       // 215: orch.v1.Scale
-	(*Load)(nil),                        // 216: orch.v1.Load
-	(*LoadHistory)(nil),                 // 217: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 218: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 219: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 220: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 221: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 222: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 223: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 224: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 225: orch.v1.SecretRotation
-	(*Phrase)(nil),                      // 226: orch.v1.Phrase
-	(*Peer)(nil),                        // 227: orch.v1.Peer
-	(*LoginSettings)(nil),               // 228: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 229: orch.v1.Allowance
-	(*CiRule)(nil),                      // 230: orch.v1.CiRule
-	(*Operator)(nil),                    // 231: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 232: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 233: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 234: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 235: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 236: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 237: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 238: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 239: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 240: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 241: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 242: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 243: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 244: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 245: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 246: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 247: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 248: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 249: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 250: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 251: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 252: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 253: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 254: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 255: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 256: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 257: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 258: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 259: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 260: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 261: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 262: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 263: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 264: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 265: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 266: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 267: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 268: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 269: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 270: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 271: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 272: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 273: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 274: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 275: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 276: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 277: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 278: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 279: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 280: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 281: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 282: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 283: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 284: orch.v1.Membership
+	(*NextStart)(nil),                   // 16: orch.v1.NextStart
+	(*ListStacksRequest)(nil),           // 17: orch.v1.ListStacksRequest
+	(*ListStacksResponse)(nil),          // 18: orch.v1.ListStacksResponse
+	(*ListReleasesRequest)(nil),         // 19: orch.v1.ListReleasesRequest
+	(*ListReleasesResponse)(nil),        // 20: orch.v1.ListReleasesResponse
+	(*ListTasksRequest)(nil),            // 21: orch.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),           // 22: orch.v1.ListTasksResponse
+	(*TaskSummary)(nil),                 // 23: orch.v1.TaskSummary
+	(*ListServicesRequest)(nil),         // 24: orch.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),        // 25: orch.v1.ListServicesResponse
+	(*ListNodesRequest)(nil),            // 26: orch.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),           // 27: orch.v1.ListNodesResponse
+	(*GetUsageRequest)(nil),             // 28: orch.v1.GetUsageRequest
+	(*GetUsageResponse)(nil),            // 29: orch.v1.GetUsageResponse
+	(*GetMetricsRequest)(nil),           // 30: orch.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),          // 31: orch.v1.GetMetricsResponse
+	(*ListNetworksRequest)(nil),         // 32: orch.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),        // 33: orch.v1.ListNetworksResponse
+	(*NetworkStatus)(nil),               // 34: orch.v1.NetworkStatus
+	(*NetworkMember)(nil),               // 35: orch.v1.NetworkMember
+	(*CheckNetworksRequest)(nil),        // 36: orch.v1.CheckNetworksRequest
+	(*CheckNetworksResponse)(nil),       // 37: orch.v1.CheckNetworksResponse
+	(*ListVolumesRequest)(nil),          // 38: orch.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),         // 39: orch.v1.ListVolumesResponse
+	(*VolumeStatus)(nil),                // 40: orch.v1.VolumeStatus
+	(*RemoveVolumeRequest)(nil),         // 41: orch.v1.RemoveVolumeRequest
+	(*RemoveVolumeResponse)(nil),        // 42: orch.v1.RemoveVolumeResponse
+	(*VolumeRequest)(nil),               // 43: orch.v1.VolumeRequest
+	(*VolumeResponse)(nil),              // 44: orch.v1.VolumeResponse
+	(*MoveVolumeRequest)(nil),           // 45: orch.v1.MoveVolumeRequest
+	(*VolumeMove)(nil),                  // 46: orch.v1.VolumeMove
+	(*RestoreVolumeRequest)(nil),        // 47: orch.v1.RestoreVolumeRequest
+	(*VolumeRestore)(nil),               // 48: orch.v1.VolumeRestore
+	(*RestoredVolume)(nil),              // 49: orch.v1.RestoredVolume
+	(*WatchVolumeOperationRequest)(nil), // 50: orch.v1.WatchVolumeOperationRequest
+	(*VolumeOperationStatus)(nil),       // 51: orch.v1.VolumeOperationStatus
+	(*InspectServiceRequest)(nil),       // 52: orch.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),      // 53: orch.v1.InspectServiceResponse
+	(*SetStackRequest)(nil),             // 54: orch.v1.SetStackRequest
+	(*SetStackResponse)(nil),            // 55: orch.v1.SetStackResponse
+	(*RollbackStackRequest)(nil),        // 56: orch.v1.RollbackStackRequest
+	(*ScaleServiceRequest)(nil),         // 57: orch.v1.ScaleServiceRequest
+	(*GetScalingRequest)(nil),           // 58: orch.v1.GetScalingRequest
+	(*GetScalingResponse)(nil),          // 59: orch.v1.GetScalingResponse
+	(*RestartServiceRequest)(nil),       // 60: orch.v1.RestartServiceRequest
+	(*RollbackServiceRequest)(nil),      // 61: orch.v1.RollbackServiceRequest
+	(*RemoveServiceRequest)(nil),        // 62: orch.v1.RemoveServiceRequest
+	(*SignalRolloutRequest)(nil),        // 63: orch.v1.SignalRolloutRequest
+	(*SignalRolloutResponse)(nil),       // 64: orch.v1.SignalRolloutResponse
+	(*ListJobsRequest)(nil),             // 65: orch.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),            // 66: orch.v1.ListJobsResponse
+	(*JobStatus)(nil),                   // 67: orch.v1.JobStatus
+	(*RunJobRequest)(nil),               // 68: orch.v1.RunJobRequest
+	(*RunJobResponse)(nil),              // 69: orch.v1.RunJobResponse
+	(*CancelJobRequest)(nil),            // 70: orch.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),           // 71: orch.v1.CancelJobResponse
+	(*WatchRolloutRequest)(nil),         // 72: orch.v1.WatchRolloutRequest
+	(*RolloutStatus)(nil),               // 73: orch.v1.RolloutStatus
+	(*TrafficSplit)(nil),                // 74: orch.v1.TrafficSplit
+	(*PreviewRolloutRequest)(nil),       // 75: orch.v1.PreviewRolloutRequest
+	(*PreviewRolloutResponse)(nil),      // 76: orch.v1.PreviewRolloutResponse
+	(*SlotStatus)(nil),                  // 77: orch.v1.SlotStatus
+	(*Signal)(nil),                      // 78: orch.v1.Signal
+	(*LogsRequest)(nil),                 // 79: orch.v1.LogsRequest
+	(*SetLogArchiveRequest)(nil),        // 80: orch.v1.SetLogArchiveRequest
+	(*SetLogArchiveResponse)(nil),       // 81: orch.v1.SetLogArchiveResponse
+	(*PreviewLossRequest)(nil),          // 82: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),         // 83: orch.v1.PreviewLossResponse
+	(*ExplainRequest)(nil),              // 84: orch.v1.ExplainRequest
+	(*Explanation)(nil),                 // 85: orch.v1.Explanation
+	(*DependencyStatus)(nil),            // 86: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),             // 87: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                     // 88: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),          // 89: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),         // 90: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),          // 91: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),         // 92: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                // 93: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),        // 94: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),               // 95: orch.v1.EventsRequest
+	(*Event)(nil),                       // 96: orch.v1.Event
+	(*PutSecretRequest)(nil),            // 97: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),           // 98: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),          // 99: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),         // 100: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),         // 101: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),        // 102: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),         // 103: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),        // 104: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),         // 105: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),        // 106: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),  // 107: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil), // 108: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),  // 109: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),        // 110: orch.v1.SecretRotationStatus
+	(*InspectNodeRequest)(nil),          // 111: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),         // 112: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),           // 113: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),          // 114: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),           // 115: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),          // 116: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),            // 117: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),           // 118: orch.v1.RebalanceResponse
+	(*Move)(nil),                        // 119: orch.v1.Move
+	(*CreateTokenRequest)(nil),          // 120: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),         // 121: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                // 122: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),             // 123: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),            // 124: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),             // 125: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),            // 126: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),            // 127: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),           // 128: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),          // 129: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                // 130: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),             // 131: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                   // 132: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),             // 133: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),            // 134: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),        // 135: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),         // 136: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),      // 137: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),       // 138: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),      // 139: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),            // 140: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),          // 141: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),         // 142: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),         // 143: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),        // 144: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),        // 145: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),       // 146: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),       // 147: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),      // 148: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),               // 149: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                 // 150: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),           // 151: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),          // 152: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                 // 153: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),           // 154: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),           // 155: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),          // 156: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),           // 157: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),          // 158: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                // 159: orch.v1.AuditRequest
+	(*AuditResponse)(nil),               // 160: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),           // 161: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),          // 162: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),         // 163: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),        // 164: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),        // 165: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),       // 166: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),          // 167: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),         // 168: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),       // 169: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),      // 170: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),     // 171: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),         // 172: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),     // 173: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),      // 174: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),     // 175: orch.v1.CreateLoginLinkResponse
+	nil,                                 // 176: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                 // 177: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                 // 178: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                 // 179: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                 // 180: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                 // 181: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                 // 182: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                 // 183: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                 // 184: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                 // 185: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                 // 186: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                 // 187: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                 // 188: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                     // 189: orch.v1.Cluster
+	(*durationpb.Duration)(nil),         // 190: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),       // 191: google.protobuf.Timestamp
+	(*Bundle)(nil),                      // 192: orch.v1.Bundle
+	(*GivenSecret)(nil),                 // 193: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                 // 194: orch.v1.BuiltImages
+	(*Change)(nil),                      // 195: orch.v1.Change
+	(*StackSpec)(nil),                   // 196: orch.v1.StackSpec
+	(*Reach)(nil),                       // 197: orch.v1.Reach
+	(*Source)(nil),                      // 198: orch.v1.Source
+	(*Image)(nil),                       // 199: orch.v1.Image
+	(*Op)(nil),                          // 200: orch.v1.Op
+	(*Volume)(nil),                      // 201: orch.v1.Volume
+	(*Rollout)(nil),                     // 202: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 203: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 204: orch.v1.AutoscaleSpec
+	(*Release)(nil),                     // 205: orch.v1.Release
+	(*Task)(nil),                        // 206: orch.v1.Task
+	(*SidecarStatus)(nil),               // 207: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 208: orch.v1.Node
+	(*Network)(nil),                     // 209: orch.v1.Network
+	(*Finding)(nil),                     // 210: orch.v1.Finding
+	(*Backup)(nil),                      // 211: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 212: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 213: orch.v1.BackupWork
+	(*Service)(nil),                     // 214: orch.v1.Service
+	(*Slot)(nil),                        // 215: orch.v1.Slot
+	(*Scale)(nil),                       // 216: orch.v1.Scale
+	(*Load)(nil),                        // 217: orch.v1.Load
+	(*LoadHistory)(nil),                 // 218: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 219: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 220: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 221: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 222: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 223: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 224: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 225: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 226: orch.v1.SecretRotation
+	(*Phrase)(nil),                      // 227: orch.v1.Phrase
+	(*Peer)(nil),                        // 228: orch.v1.Peer
+	(*LoginSettings)(nil),               // 229: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 230: orch.v1.Allowance
+	(*CiRule)(nil),                      // 231: orch.v1.CiRule
+	(*Operator)(nil),                    // 232: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 233: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 234: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 235: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 236: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 237: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 238: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 239: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 240: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 241: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 242: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 243: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 244: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 245: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 246: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 247: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 248: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 249: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 250: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 251: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 252: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 253: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 254: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 255: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 256: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 257: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 258: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 259: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 260: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 261: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 262: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 263: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 264: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 265: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 266: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 267: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 268: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 269: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 270: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 271: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 272: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 273: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 274: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 275: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 276: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 277: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 278: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 279: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 280: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 281: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 282: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 283: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 284: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 285: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	188, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	189, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	189, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	190, // 3: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	191, // 4: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	192, // 5: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	193, // 6: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	190, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	191, // 3: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	192, // 4: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	193, // 5: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	194, // 6: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 7: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	194, // 8: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	195, // 9: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	195, // 8: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	196, // 9: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	8,   // 10: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	9,   // 11: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	12,  // 12: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	7,   // 13: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	6,   // 14: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	196, // 15: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	197, // 16: orch.v1.Plan.source:type_name -> orch.v1.Source
-	197, // 17: orch.v1.Plan.base_source:type_name -> orch.v1.Source
-	198, // 18: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	199, // 19: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	189, // 20: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	191, // 21: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	197, // 15: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	198, // 16: orch.v1.Plan.source:type_name -> orch.v1.Source
+	198, // 17: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	199, // 18: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	200, // 19: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	190, // 20: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	192, // 21: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	12,  // 22: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	192, // 23: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	193, // 24: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	197, // 25: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	194, // 26: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	193, // 23: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	194, // 24: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	198, // 25: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	195, // 26: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	12,  // 27: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	7,   // 28: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	190, // 29: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	200, // 30: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	197, // 31: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	191, // 29: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	201, // 30: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	198, // 31: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	15,  // 32: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	200, // 33: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	190, // 34: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	201, // 35: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	202, // 36: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	190, // 37: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	190, // 38: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	190, // 39: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	175, // 40: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	203, // 41: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
-	14,  // 42: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	204, // 43: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	205, // 44: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	176, // 45: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	177, // 46: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	22,  // 47: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	190, // 48: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	190, // 49: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	206, // 50: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	14,  // 51: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	207, // 52: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	178, // 53: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	179, // 54: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	180, // 55: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	33,  // 56: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	208, // 57: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	34,  // 58: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	34,  // 59: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	209, // 60: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	39,  // 61: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	181, // 62: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	200, // 63: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	190, // 64: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	200, // 65: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	200, // 66: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	189, // 67: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	39,  // 68: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	190, // 69: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	45,  // 70: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	48,  // 71: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	210, // 72: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	190, // 73: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	200, // 74: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	211, // 75: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	212, // 76: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	213, // 77: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	15,  // 78: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	214, // 79: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	205, // 80: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	201, // 81: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	182, // 82: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	203, // 83: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	215, // 84: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	216, // 85: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	190, // 86: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	217, // 87: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	218, // 88: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	66,  // 89: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	219, // 90: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	220, // 91: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	220, // 92: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	190, // 93: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	220, // 94: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	201, // 95: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	15,  // 96: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	190, // 97: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	190, // 98: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	76,  // 99: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	77,  // 100: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	73,  // 101: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	197, // 102: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	197, // 103: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	199, // 104: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	189, // 105: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	190, // 106: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	221, // 107: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	9,   // 108: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	189, // 109: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	15,  // 110: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	85,  // 111: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	86,  // 112: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	205, // 113: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	183, // 114: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	87,  // 115: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	191, // 116: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	92,  // 117: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	222, // 118: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	190, // 119: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	223, // 120: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	190, // 121: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	197, // 122: orch.v1.Event.source:type_name -> orch.v1.Source
-	224, // 123: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	11,  // 124: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	225, // 125: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	225, // 126: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	184, // 127: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	207, // 128: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	205, // 129: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 130: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	185, // 131: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	207, // 132: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	118, // 133: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	186, // 134: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	226, // 135: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	189, // 136: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	227, // 137: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	190, // 138: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	187, // 139: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	189, // 140: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	227, // 141: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	228, // 142: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	228, // 143: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	227, // 144: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	189, // 145: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	229, // 146: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	230, // 147: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	230, // 148: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	231, // 149: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	152, // 150: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	232, // 151: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	153, // 152: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	233, // 153: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	190, // 154: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	190, // 155: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	190, // 156: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	234, // 157: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	235, // 158: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	236, // 159: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	237, // 160: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	238, // 161: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	239, // 162: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	240, // 163: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	241, // 164: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 165: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 166: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	10,  // 167: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	242, // 168: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	243, // 169: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	244, // 170: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	245, // 171: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	246, // 172: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	247, // 173: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	248, // 174: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	249, // 175: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	250, // 176: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	251, // 177: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	13,  // 178: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	16,  // 179: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	18,  // 180: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	20,  // 181: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	23,  // 182: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	25,  // 183: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	27,  // 184: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	29,  // 185: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	31,  // 186: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	35,  // 187: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	37,  // 188: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	40,  // 189: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	42,  // 190: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	42,  // 191: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	42,  // 192: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	42,  // 193: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	44,  // 194: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	44,  // 195: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	42,  // 196: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	42,  // 197: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	49,  // 198: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	46,  // 199: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	46,  // 200: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	252, // 201: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	253, // 202: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	254, // 203: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	255, // 204: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	256, // 205: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	257, // 206: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	258, // 207: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	259, // 208: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	260, // 209: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	51,  // 210: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	83,  // 211: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	88,  // 212: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	90,  // 213: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	53,  // 214: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	55,  // 215: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	56,  // 216: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	57,  // 217: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	93,  // 218: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	59,  // 219: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	60,  // 220: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	61,  // 221: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	62,  // 222: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	64,  // 223: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	67,  // 224: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	69,  // 225: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	71,  // 226: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	74,  // 227: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	78,  // 228: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	79,  // 229: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	94,  // 230: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	261, // 231: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	262, // 232: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	96,  // 233: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	98,  // 234: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	102, // 235: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	100, // 236: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	104, // 237: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	106, // 238: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	108, // 239: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	150, // 240: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	154, // 241: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	156, // 242: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	158, // 243: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	160, // 244: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	162, // 245: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	164, // 246: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	166, // 247: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	170, // 248: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	172, // 249: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	168, // 250: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	110, // 251: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	112, // 252: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	81,  // 253: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	114, // 254: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	116, // 255: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	119, // 256: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	121, // 257: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	122, // 258: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	124, // 259: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	126, // 260: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	128, // 261: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	144, // 262: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	146, // 263: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	134, // 264: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	129, // 265: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	130, // 266: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	132, // 267: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	136, // 268: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	137, // 269: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	139, // 270: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	140, // 271: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	142, // 272: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	173, // 273: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	148, // 274: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 275: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 276: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	11,  // 277: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	263, // 278: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	264, // 279: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	265, // 280: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	266, // 281: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	267, // 282: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	268, // 283: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	269, // 284: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	270, // 285: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	271, // 286: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	272, // 287: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	14,  // 288: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	17,  // 289: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	19,  // 290: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	21,  // 291: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	24,  // 292: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	26,  // 293: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	28,  // 294: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	30,  // 295: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	32,  // 296: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	36,  // 297: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	38,  // 298: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	41,  // 299: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	43,  // 300: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	43,  // 301: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	43,  // 302: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	43,  // 303: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	45,  // 304: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	45,  // 305: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	45,  // 306: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	43,  // 307: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	50,  // 308: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	47,  // 309: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	47,  // 310: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	273, // 311: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	274, // 312: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	275, // 313: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	276, // 314: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	277, // 315: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	278, // 316: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	279, // 317: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	280, // 318: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	281, // 319: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	52,  // 320: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	84,  // 321: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	89,  // 322: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	91,  // 323: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	54,  // 324: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	11,  // 325: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	11,  // 326: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	58,  // 327: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	11,  // 328: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	11,  // 329: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	11,  // 330: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	11,  // 331: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	63,  // 332: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	65,  // 333: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	68,  // 334: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	70,  // 335: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	72,  // 336: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	75,  // 337: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	282, // 338: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	80,  // 339: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	95,  // 340: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	261, // 341: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	283, // 342: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	97,  // 343: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	99,  // 344: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	103, // 345: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	101, // 346: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	105, // 347: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	107, // 348: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	109, // 349: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	151, // 350: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	155, // 351: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	157, // 352: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	159, // 353: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	161, // 354: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	163, // 355: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	165, // 356: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	167, // 357: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	171, // 358: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	171, // 359: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	169, // 360: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	111, // 361: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	113, // 362: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	82,  // 363: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	115, // 364: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	117, // 365: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	120, // 366: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	284, // 367: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	123, // 368: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	125, // 369: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	127, // 370: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	135, // 371: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	145, // 372: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	147, // 373: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	135, // 374: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	135, // 375: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	131, // 376: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	133, // 377: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	229, // 378: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	138, // 379: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	230, // 380: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	141, // 381: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	143, // 382: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	174, // 383: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	149, // 384: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	275, // [275:385] is the sub-list for method output_type
-	165, // [165:275] is the sub-list for method input_type
-	165, // [165:165] is the sub-list for extension type_name
-	165, // [165:165] is the sub-list for extension extendee
-	0,   // [0:165] is the sub-list for field type_name
+	201, // 33: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	191, // 34: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	202, // 35: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	203, // 36: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	191, // 37: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	191, // 38: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	191, // 39: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	176, // 40: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	204, // 41: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	16,  // 42: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
+	14,  // 43: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	205, // 44: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	206, // 45: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	177, // 46: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	178, // 47: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	23,  // 48: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	191, // 49: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	191, // 50: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	207, // 51: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	14,  // 52: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	208, // 53: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	179, // 54: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	180, // 55: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	181, // 56: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	34,  // 57: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	209, // 58: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	35,  // 59: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	35,  // 60: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	210, // 61: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	40,  // 62: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	182, // 63: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	201, // 64: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	191, // 65: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	201, // 66: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	201, // 67: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	190, // 68: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	40,  // 69: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	191, // 70: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	46,  // 71: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	49,  // 72: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	211, // 73: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	191, // 74: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	201, // 75: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	212, // 76: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	213, // 77: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	214, // 78: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	15,  // 79: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	215, // 80: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	206, // 81: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	202, // 82: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	183, // 83: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	204, // 84: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	216, // 85: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	217, // 86: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	191, // 87: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	218, // 88: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	219, // 89: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	67,  // 90: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	220, // 91: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	221, // 92: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	221, // 93: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	191, // 94: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	221, // 95: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	202, // 96: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	15,  // 97: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	191, // 98: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	191, // 99: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	77,  // 100: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	78,  // 101: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	74,  // 102: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	198, // 103: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	198, // 104: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	200, // 105: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	190, // 106: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	191, // 107: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	222, // 108: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	9,   // 109: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	190, // 110: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	15,  // 111: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	86,  // 112: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	87,  // 113: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	206, // 114: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	184, // 115: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	88,  // 116: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	192, // 117: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	93,  // 118: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	223, // 119: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	191, // 120: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	224, // 121: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	191, // 122: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	198, // 123: orch.v1.Event.source:type_name -> orch.v1.Source
+	225, // 124: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	11,  // 125: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	226, // 126: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	226, // 127: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	185, // 128: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	208, // 129: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	206, // 130: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 131: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	186, // 132: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	208, // 133: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	119, // 134: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	187, // 135: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	227, // 136: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	190, // 137: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	228, // 138: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	191, // 139: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	188, // 140: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	190, // 141: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	228, // 142: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	229, // 143: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	229, // 144: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	228, // 145: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	190, // 146: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	230, // 147: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	231, // 148: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	231, // 149: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	232, // 150: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	153, // 151: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	233, // 152: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	154, // 153: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	234, // 154: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	191, // 155: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	191, // 156: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	191, // 157: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	235, // 158: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	236, // 159: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	237, // 160: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	238, // 161: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	239, // 162: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	240, // 163: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	241, // 164: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	242, // 165: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 166: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 167: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	10,  // 168: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	243, // 169: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	244, // 170: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	245, // 171: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	246, // 172: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	247, // 173: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	248, // 174: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	249, // 175: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	250, // 176: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	251, // 177: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	252, // 178: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	13,  // 179: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	17,  // 180: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	19,  // 181: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	21,  // 182: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	24,  // 183: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	26,  // 184: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	28,  // 185: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	30,  // 186: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	32,  // 187: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	36,  // 188: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	38,  // 189: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	41,  // 190: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	43,  // 191: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	43,  // 192: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	43,  // 193: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	43,  // 194: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	45,  // 195: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	45,  // 196: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	43,  // 197: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	43,  // 198: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	50,  // 199: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	47,  // 200: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	47,  // 201: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	253, // 202: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	254, // 203: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	255, // 204: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	256, // 205: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	257, // 206: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	258, // 207: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	259, // 208: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	260, // 209: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	261, // 210: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	52,  // 211: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	84,  // 212: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	89,  // 213: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	91,  // 214: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	54,  // 215: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	56,  // 216: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	57,  // 217: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	58,  // 218: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	94,  // 219: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	60,  // 220: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	61,  // 221: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	62,  // 222: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	63,  // 223: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	65,  // 224: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	68,  // 225: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	70,  // 226: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	72,  // 227: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	75,  // 228: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	79,  // 229: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	80,  // 230: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	95,  // 231: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	262, // 232: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	263, // 233: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	97,  // 234: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	99,  // 235: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	103, // 236: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	101, // 237: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	105, // 238: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	107, // 239: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	109, // 240: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	151, // 241: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	155, // 242: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	157, // 243: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	159, // 244: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	161, // 245: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	163, // 246: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	165, // 247: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	167, // 248: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	171, // 249: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	173, // 250: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	169, // 251: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	111, // 252: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	113, // 253: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	82,  // 254: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	115, // 255: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	117, // 256: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	120, // 257: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	122, // 258: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	123, // 259: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	125, // 260: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	127, // 261: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	129, // 262: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	145, // 263: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	147, // 264: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	135, // 265: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	130, // 266: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	131, // 267: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	133, // 268: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	137, // 269: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	138, // 270: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	140, // 271: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	141, // 272: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	143, // 273: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	174, // 274: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	149, // 275: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 276: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 277: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	11,  // 278: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	264, // 279: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	265, // 280: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	266, // 281: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	267, // 282: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	268, // 283: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	269, // 284: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	270, // 285: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	271, // 286: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	272, // 287: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	273, // 288: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	14,  // 289: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	18,  // 290: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	20,  // 291: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	22,  // 292: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	25,  // 293: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	27,  // 294: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	29,  // 295: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	31,  // 296: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	33,  // 297: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	37,  // 298: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	39,  // 299: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	42,  // 300: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	44,  // 301: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	44,  // 302: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	44,  // 303: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	44,  // 304: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	46,  // 305: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	46,  // 306: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	46,  // 307: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	44,  // 308: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	51,  // 309: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	48,  // 310: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	48,  // 311: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	274, // 312: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	275, // 313: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	276, // 314: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	277, // 315: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	278, // 316: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	279, // 317: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	280, // 318: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	281, // 319: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	282, // 320: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	53,  // 321: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	85,  // 322: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	90,  // 323: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	92,  // 324: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	55,  // 325: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	11,  // 326: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	11,  // 327: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	59,  // 328: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	11,  // 329: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	11,  // 330: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	11,  // 331: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	11,  // 332: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	64,  // 333: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	66,  // 334: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	69,  // 335: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	71,  // 336: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	73,  // 337: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	76,  // 338: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	283, // 339: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	81,  // 340: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	96,  // 341: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	262, // 342: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	284, // 343: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	98,  // 344: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	100, // 345: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	104, // 346: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	102, // 347: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	106, // 348: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	108, // 349: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	110, // 350: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	152, // 351: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	156, // 352: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	158, // 353: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	160, // 354: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	162, // 355: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	164, // 356: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	166, // 357: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	168, // 358: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	172, // 359: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	172, // 360: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	170, // 361: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	112, // 362: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	114, // 363: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	83,  // 364: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	116, // 365: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	118, // 366: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	121, // 367: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	285, // 368: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	124, // 369: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	126, // 370: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	128, // 371: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	136, // 372: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	146, // 373: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	148, // 374: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	136, // 375: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	136, // 376: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	132, // 377: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	134, // 378: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	230, // 379: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	139, // 380: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	231, // 381: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	142, // 382: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	144, // 383: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	175, // 384: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	150, // 385: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	276, // [276:386] is the sub-list for method output_type
+	166, // [166:276] is the sub-list for method input_type
+	166, // [166:166] is the sub-list for extension type_name
+	166, // [166:166] is the sub-list for extension extendee
+	0,   // [0:166] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -12659,19 +12745,19 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_since_proto_init()
 	file_engine_api_volume_proto_init()
 	file_engine_api_team_proto_init()
-	file_engine_api_cluster_proto_msgTypes[39].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[42].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[58].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[79].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[136].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[172].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[40].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[43].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[59].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[80].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[137].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[173].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   188,
+			NumMessages:   189,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -2557,8 +2557,9 @@ type ScaleChange struct {
 	At            *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"` // Apply sets it
 	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	ReasonPhrase  *Phrase                `protobuf:"bytes,6,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
-	Load          *Load                  `protobuf:"bytes,7,opt,name=load,proto3" json:"load,omitempty"`  // policy: its inputs
-	Wish          int32                  `protobuf:"varint,8,opt,name=wish,proto3" json:"wish,omitempty"` // policy: what it returned, before the engine's bounds
+	Load          *Load                  `protobuf:"bytes,7,opt,name=load,proto3" json:"load,omitempty"`                   // policy: its inputs
+	Wish          int32                  `protobuf:"varint,8,opt,name=wish,proto3" json:"wish,omitempty"`                  // policy: what it returned, before the engine's bounds
+	NodeId        string                 `protobuf:"bytes,9,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"` // if it falls asleep: where it last ran; Apply sets it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2647,6 +2648,13 @@ func (x *ScaleChange) GetWish() int32 {
 		return x.Wish
 	}
 	return 0
+}
+
+func (x *ScaleChange) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
 }
 
 // Alert is an alert that is raised, as its probe is bad.
@@ -6365,7 +6373,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05Scale\x12\x1a\n" +
 	"\x05count\x18\x01 \x01(\x05B\x04\x88\xb5\x18\vR\x05count\x12\x1c\n" +
 	"\x06pinned\x18\x02 \x01(\bB\x04\x88\xb5\x18\vR\x06pinned\x124\n" +
-	"\achanges\x18\x03 \x03(\v2\x14.orch.v1.ScaleChangeB\x04\x88\xb5\x18\vR\achanges\"\xa6\x02\n" +
+	"\achanges\x18\x03 \x03(\v2\x14.orch.v1.ScaleChangeB\x04\x88\xb5\x18\vR\achanges\"\xc5\x02\n" +
 	"\vScaleChange\x12\x18\n" +
 	"\x04kind\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x04kind\x12\x18\n" +
 	"\x04from\x18\x02 \x01(\x05B\x04\x88\xb5\x18\vR\x04from\x12\x14\n" +
@@ -6374,7 +6382,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x06reason\x12:\n" +
 	"\rreason_phrase\x18\x06 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12'\n" +
 	"\x04load\x18\a \x01(\v2\r.orch.v1.LoadB\x04\x88\xb5\x18\vR\x04load\x12\x18\n" +
-	"\x04wish\x18\b \x01(\x05B\x04\x88\xb5\x18\vR\x04wish\"e\n" +
+	"\x04wish\x18\b \x01(\x05B\x04\x88\xb5\x18\vR\x04wish\x12\x1d\n" +
+	"\anode_id\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x06nodeId\"e\n" +
 	"\x05Alert\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x16\n" +
