@@ -396,9 +396,11 @@ func (x *LoadQuery) GetServices() []string {
 
 // LoadReport is the response to a LoadQuery.
 type LoadReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Services      []*ServiceLoad         `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"` // those that have had requests on this node
-	Tasks         []*TaskCpu             `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`       // those of the services that run on this node
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Services []*ServiceLoad         `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"` // those that have had requests on this node
+	Tasks    []*TaskCpu             `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`       // those of the services that run on this node
+	// Ids of the services to whose tasks on this node an operator has a tunnel open.
+	Entered       []string `protobuf:"bytes,3,rep,name=entered,proto3" json:"entered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -443,6 +445,13 @@ func (x *LoadReport) GetServices() []*ServiceLoad {
 func (x *LoadReport) GetTasks() []*TaskCpu {
 	if x != nil {
 		return x.Tasks
+	}
+	return nil
+}
+
+func (x *LoadReport) GetEntered() []string {
+	if x != nil {
+		return x.Entered
 	}
 	return nil
 }
@@ -659,11 +668,12 @@ const file_engine_api_scale_proto_rawDesc = "" +
 	"\x03max\x18\x04 \x01(\x05B\x04\x88\xb5\x18\vR\x03max\x12.\n" +
 	"\x04load\x18\x05 \x01(\v2\x14.orch.v1.LoadHistoryB\x04\x88\xb5\x18\vR\x04load\"-\n" +
 	"\tLoadQuery\x12 \n" +
-	"\bservices\x18\x01 \x03(\tB\x04\x88\xb5\x18\vR\bservices\"r\n" +
+	"\bservices\x18\x01 \x03(\tB\x04\x88\xb5\x18\vR\bservices\"\x92\x01\n" +
 	"\n" +
 	"LoadReport\x126\n" +
 	"\bservices\x18\x01 \x03(\v2\x14.orch.v1.ServiceLoadB\x04\x88\xb5\x18\vR\bservices\x12,\n" +
-	"\x05tasks\x18\x02 \x03(\v2\x10.orch.v1.TaskCpuB\x04\x88\xb5\x18\vR\x05tasks\"\xaa\x01\n" +
+	"\x05tasks\x18\x02 \x03(\v2\x10.orch.v1.TaskCpuB\x04\x88\xb5\x18\vR\x05tasks\x12\x1e\n" +
+	"\aentered\x18\x03 \x03(\tB\x04\x88\xb5\x18\fR\aentered\"\xaa\x01\n" +
 	"\vServiceLoad\x12\x1e\n" +
 	"\aservice\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\aservice\x12\x1a\n" +
 	"\x05proxy\x18\x02 \x01(\x06B\x04\x88\xb5\x18\vR\x05proxy\x12 \n" +

@@ -39,3 +39,13 @@ func Urls(text string) []Url {
 	ResolveUrls(text, func(u Url) string { all = append(all, u); return "" })
 	return all
 }
+
+// ReadableUrls returns text for people to read: its placeholders become addresses with the names of their services.
+func ReadableUrls(text string) string {
+	return ResolveUrls(text, func(u Url) string {
+		if u.Scheme == "host" {
+			return u.Service
+		}
+		return fmt.Sprintf("%s://%s:%d", u.Scheme, u.Service, u.Port)
+	})
+}
