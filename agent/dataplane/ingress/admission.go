@@ -62,7 +62,7 @@ func (a *admission) changeResponse(f fieldSet) {
 	}
 }
 
-// changeReply changes an HTTP/1 response that the node makes itself.
+// changeReply changes a response that the node makes itself.
 func (a *admission) changeReply(r *reply) {
 	if a != nil {
 		r.fields = append(r.fields, a.response...)

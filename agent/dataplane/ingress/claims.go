@@ -1,9 +1,5 @@
 package ingress
 
-import (
-	"net/http"
-)
-
 // Frameworks take a client's address, its scheme and even the path from header fields that they expect a proxy to have
 // set. Tasks get these claims only from trusted proxies. Those that this proxy sets itself are in header.go.
 
@@ -29,22 +25,6 @@ var claims = []string{
 func isClaim(name []byte) bool {
 	f, _ := fieldOf(name)
 	return f == claimField
-}
-
-// dropClaims removes the claims of an HTTP/1 request, unless it is from a trusted proxy.
-func (p *proxies) dropClaims(address string, h *headers) {
-	if h.hasClaims && !p.trusts(address) {
-		h.drop(isClaim)
-	}
-}
-
-// dropClaimsHTTP2 is dropClaims for HTTP/2.
-func (p *proxies) dropClaimsHTTP2(address string, h http.Header) {
-	for name := range h {
-		if isClaim([]byte(name)) && !p.trusts(address) {
-			delete(h, name)
-		}
-	}
 }
 
 // lastValue returns the last value of a field, which is that of the nearest proxy.

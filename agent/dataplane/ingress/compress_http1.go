@@ -1,25 +1,6 @@
 package ingress
 
-import (
-	"net/http"
-	"strconv"
-)
-
-// negotiate notes which encodings the client accepts. An HTTP/1.0 client gets none: without chunks, it couldn't tell
-// that a body was cut short.
-func (x *exchange) negotiate() {
-	q := &x.request
-	x.encodings = negotiate(x.rule.Compress, &q.headers, !q.old && string(q.method) != http.MethodHead)
-}
-
-// chooseEncoder decides whether the response is compressed, and changes its head accordingly.
-func (x *exchange) chooseEncoder() {
-	r := &x.response
-	if r.encoder = x.encodings.apply(r.status, &r.headers); r.encoder != nil {
-		r.drop(isFraming)
-		r.forward([]byte("Transfer-Encoding: chunked"))
-	}
-}
+import "strconv"
 
 // copyResponse is x.down.copy for the response, which it compresses if that was decided.
 func (x *exchange) copyResponse() error {

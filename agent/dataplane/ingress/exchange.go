@@ -163,16 +163,14 @@ func (x *exchange) heads(u *upstream) *failure {
 func (x *exchange) finalHead(out []byte) []byte {
 	x.watch.response()
 	r, q := &x.response, &x.request
-	if x.rule != nil {
-		r.change(x.rule.Responses())
-		x.admission.changeResponse(&r.headers) // last, so that no header makes a session's cookie public
-	}
+	r.encoder = x.changeResponse(r.status, &r.headers)
 	if r.status == http.StatusSwitchingProtocols {
 		out = append(r.write(out), "Connection: Upgrade\r\nUpgrade: "...)
 		return append(append(out, r.protocol...), "\r\n\r\n"...)
 	}
-	if x.encodings != nil {
-		x.chooseEncoder()
+	if r.encoder != nil {
+		r.drop(isFraming)
+		r.lines = append(r.lines, []byte("Transfer-Encoding: chunked"))
 	}
 	if q.old && r.body.ends == byChunks {
 		r.drop(isFraming)
@@ -304,8 +302,7 @@ func (x *exchange) fails(err error) (reusable bool) {
 	var refused *refusal
 	invalid := errors.As(err, &refused) && !refused.valid
 	last := invalid || x.request.last || !x.whole
-	r := replyTo(err, x.rule, true)
-	x.admission.changeReply(&r)
+	r := x.reply(err, true)
 	out := r.head(nil)
 	if x.fixed != nil {
 		out = fmt.Appendf(out, "%s: error %s\r\n", outcomeField, err)

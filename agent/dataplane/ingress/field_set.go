@@ -2,9 +2,12 @@ package ingress
 
 import (
 	"bytes"
+	"iter"
 	"maps"
 	"net/http"
 	"strings"
+
+	"orch/agent/dataplane/rules"
 )
 
 // fieldSet is the header fields of a request or a response: *headers for HTTP/1, and http.Header for HTTP/2.
@@ -24,21 +27,32 @@ func (h *headers) Values(name string) (all []string) {
 	return all
 }
 
-func (h *headers) Add(name, value string) { h.forward([]byte(name + ": " + value)) }
+func (h *headers) Add(name, value string) { h.lines = append(h.lines, []byte(name+": "+value)) }
 func (h *headers) Del(name string)        { h.drop(func(n []byte) bool { return is(n, name) }) }
 func (h *headers) Get(name string) string { return string(h.value(name)) }
 
-// names yields the name of each field.
-func (h *headers) names(yield func(string) bool) {
-	for _, l := range h.lines {
-		if name, _, _ := bytes.Cut(l, colon); !yield(string(name)) {
-			return
+// namesOf yields the name of each field.
+func namesOf(f fieldSet) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		switch h := f.(type) {
+		case *headers:
+			for _, l := range h.lines {
+				if name, _, _ := bytes.Cut(l, colon); !yield(string(name)) {
+					return
+				}
+			}
+		case http.Header:
+			maps.Keys(h)(yield)
 		}
 	}
 }
 
-// asMap returns a copy of the fields to forward.
-func (h *headers) asMap() http.Header {
+// asMap returns the fields for reading.
+func asMap(f fieldSet) http.Header {
+	h, isHTTP1 := f.(*headers)
+	if !isHTTP1 {
+		return f.(http.Header)
+	}
 	all := make(http.Header, len(h.lines))
 	for _, l := range h.lines {
 		name, value, _ := strings.Cut(string(l), ":")
@@ -57,11 +71,49 @@ func (h *headers) value(name string) []byte {
 	return nil
 }
 
-// forward adds a field, unless it is nil.
-func (h *headers) forward(line []byte) {
-	if line != nil {
-		h.lines = append(h.lines, line)
+// addLine adds a field, unless it is nil.
+func addLine(f fieldSet, line []byte) {
+	if line == nil {
+		return
 	}
+	if h, isHTTP1 := f.(*headers); isHTTP1 {
+		h.lines = append(h.lines, line)
+		return
+	}
+	name, value, _ := strings.Cut(string(line), ": ")
+	f.Add(name, value)
+}
+
+// dropFields removes some fields. isRemoved must not keep the name.
+func dropFields(f fieldSet, isRemoved func(name []byte) bool) {
+	switch h := f.(type) {
+	case *headers:
+		h.drop(isRemoved)
+	case http.Header:
+		b := make([]byte, 0, 64)
+		maps.DeleteFunc(h, func(name string, _ []string) bool { return isRemoved(append(b, name...)) })
+	}
+}
+
+// changeFields sets and removes the fields that a rule names.
+func changeFields(f fieldSet, changes rules.Fields) {
+	if changes.Any() {
+		dropFields(f, changes.Replaces)
+	}
+	for _, line := range changes.Lines {
+		addLine(f, line)
+	}
+}
+
+// keepForwarded removes the fields of an HTTP/2 message that headers.read leaves out for HTTP/1.
+func keepForwarded(h http.Header, isResponse bool) (hasClaims bool) {
+	for name := range h {
+		f := fieldIn([]byte(name), isResponse)
+		if hasClaims = hasClaims || f == claimField; !f.isForwarded() {
+			delete(h, name)
+		}
+	}
+	return hasClaims
 }
 
 // joined returns the values of all fields with a name as one list.

@@ -12,8 +12,9 @@ import (
 
 // headers are the header fields of a request or a response.
 type headers struct {
-	response bool
-	lines    [][]byte // the fields to forward, without line ends
+	response   bool
+	isPrepared bool     // the request is from the translator, so the rules for its fields were applied
+	lines      [][]byte // the fields to forward, without line ends
 
 	host    []byte
 	hosts   int // number of Host fields
@@ -30,7 +31,6 @@ type headers struct {
 	keepAliveFor     []byte // the value of Keep-Alive
 	forwardedFor     []byte // the value of X-Forwarded-For
 	forwardedProto   []byte // the value of X-Forwarded-Proto
-	certificate      []byte // the field Client-Cert
 	hasClaims        bool   // some of the lines are claims
 }
 
@@ -46,9 +46,10 @@ const (
 	upgradeField
 	teField
 	keepAliveField
-	hopField       // for the next hop only
-	forwardedField // only set by this proxy
-	claimField     // only set by trusted proxies
+	hopField        // for the next hop only
+	forwardedField  // only set by this proxy
+	claimField      // only set by trusted proxies
+	credentialField // for this proxy, which removes it once the request is admitted
 )
 
 var fields = func() (byLength [27][]struct {
@@ -58,7 +59,7 @@ var fields = func() (byLength [27][]struct {
 	all := map[string]field{
 		"host": hostField, "connection": connectionField, "upgrade": upgradeField, "te": teField,
 		"content-length": lengthField, "transfer-encoding": codingField, "keep-alive": keepAliveField,
-		"proxy-connection": hopField, "proxy-authorization": hopField, "proxy-authenticate": hopField,
+		"proxy-connection": hopField, "proxy-authorization": credentialField, "proxy-authenticate": hopField,
 		"http2-settings": hopField, "forwarded": forwardedField, "x-forwarded-for": forwardedField,
 		"x-forwarded-host": forwardedField, "x-forwarded-proto": forwardedField,
 		"x-orch-mirrored": forwardedField, "client-cert": forwardedField, "client-cert-chain": forwardedField,
@@ -96,6 +97,23 @@ func fieldOf(name []byte) (is field, exact bool) {
 	return otherField, true
 }
 
+// fieldIn returns how a field with this name is treated in the head of a request or a response.
+func fieldIn(name []byte, isResponse bool) field {
+	f, exact := fieldOf(name)
+	switch {
+	case isResponse && (!exact || f == forwardedField):
+		return otherField
+	case !exact, isResponse && f == credentialField:
+		return hopField
+	}
+	return f
+}
+
+// isForwarded reports whether a field stays in a head that has arrived.
+func (f field) isForwarded() bool {
+	return f == otherField || f == lengthField || f == codingField || f == claimField || f == credentialField
+}
+
 // spells compares a name with one in lower case of the same length, as fieldOf does.
 func spells(name []byte, lower string) (same, exact bool) {
 	exact = true
@@ -113,7 +131,7 @@ func spells(name []byte, lower string) (same, exact bool) {
 
 // read parses all fields of a head; b ends with the last line's end. It reports whether they are valid.
 func (h *headers) read(b []byte) bool {
-	*h = headers{response: h.response, lines: h.lines[:0], options: h.options[:0], length: -1}
+	*h = headers{response: h.response, isPrepared: h.isPrepared, lines: h.lines[:0], options: h.options[:0], length: -1}
 	for len(b) > 0 {
 		var line []byte
 		line, b = cutLine(b)
@@ -144,21 +162,13 @@ func (h *headers) forget() headers {
 
 // add handles one field, and reports whether it is valid.
 func (h *headers) add(line, name, value []byte) bool {
-	f, exact := fieldOf(name)
-	switch {
-	case h.response && (!exact || f == forwardedField):
-		f = otherField
-	case !exact:
-		return true // dropped
-	}
+	f := fieldIn(name, h.response)
 	switch f {
 	case hostField:
 		h.host = value
 		h.hosts++
-		return true
 	case connectionField:
 		h.connection(value)
-		return true
 	case lengthField:
 		n, ok := decimal(value)
 		if !ok {
@@ -173,32 +183,26 @@ func (h *headers) add(line, name, value []byte) bool {
 		h.chunked = is(value, "chunked")
 	case upgradeField:
 		h.protocol = value
-		return true
 	case teField:
 		eachToken(value, func(t []byte) { h.trailers = h.trailers || is(t, "trailers") })
-		return true
 	case keepAliveField:
 		h.keepAliveFor = value
-		return true
 	case forwardedField:
 		switch {
 		case is(name, "x-forwarded-proto"):
 			h.forwardedProto = value
-		case is(name, "client-cert"):
-			h.certificate = line
 		case !is(name, "x-forwarded-for"):
 		case h.forwardedFor == nil:
 			h.forwardedFor = value
 		default: // several fields are one list (RFC 9110, section 5.3)
 			h.forwardedFor = slices.Concat(h.forwardedFor, []byte(","), value)
 		}
-		return true
 	case claimField:
 		h.hasClaims = true
-	case hopField:
-		return true
 	}
-	h.lines = append(h.lines, line)
+	if f.isForwarded() || h.isPrepared && (f == forwardedField || f == hopField) {
+		h.lines = append(h.lines, line)
+	}
 	return true
 }
 

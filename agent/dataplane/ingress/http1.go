@@ -136,7 +136,6 @@ type exchange struct {
 	body     *upload    // the request's body otherwise, once its upload has started
 	copy     *duplicate // nil: the new version gets no copy of the request
 	down     passage    // the response's body
-	visit    visit      // of the current request
 	watch    *watch
 	direct   *direct // of the client, without TLS
 
@@ -208,6 +207,7 @@ func (x *exchange) requests(ctx context.Context) sequel {
 			if !x.inner && bytes.HasPrefix(x.in, preface) {
 				return speaksHTTP2
 			}
+			x.request.isPrepared = x.inner
 			refused = x.request.parse(x.in[:size])
 			x.in = x.in[size:]
 		} else if refused, _ = err.(*refusal); refused == nil {

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
-	"net/http/httputil"
 	"net/url"
 	"strings"
 	"sync"
@@ -52,48 +50,8 @@ func newHTTP2(f *frontend, l net.Listener, old *translator) *http2 {
 		DialTLSContext: two.dialTLS,
 	}
 	errors := slog.NewLogLogger(f.logger.Handler(), slog.LevelDebug)
-	proxy := &httputil.ReverseProxy{
-		Transport: two, BufferPool: &buffers, ErrorHandler: refuse, ErrorLog: errors,
-		ModifyResponse: func(r *http.Response) error {
-			if to := routeOf(r.Request.Context()); to.rule != nil {
-				to.late.close()
-				to.rule.Responses().Change(r.Header)
-				to.admission.changeResponse(r.Header) // last, so that no header makes a session's cookie public
-			}
-			if r.StatusCode == http.StatusNotModified {
-				r.Header.Del("Content-Length") // Go's client would expect a body
-			}
-			return nil
-		},
-		Rewrite: func(r *httputil.ProxyRequest) {
-			for name := range r.Out.Header {
-				if f, exact := fieldOf([]byte(name)); !exact || f == forwardedField {
-					delete(r.Out.Header, name)
-				}
-			}
-			r.SetXForwarded()
-			to := routeOf(r.In.Context())
-			r.Out.Header.Set("X-Forwarded-For", to.from.address)
-			r.Out.Header.Set("X-Forwarded-Proto", to.from.scheme)
-			r.Out.Host = r.In.Host
-			// The values arrive after the body, and net/http only takes those whose names are in the map.
-			for name := range r.In.Trailer {
-				if !isTrailer([]byte(name), to.rule) {
-					delete(r.In.Trailer, name)
-				}
-			}
-			r.Out.Trailer = r.In.Trailer
-			if to.rule != nil {
-				if name, value, ok := strings.Cut(string(to.rule.Certificate(peerOf(r.In.Context()))), ": "); ok {
-					r.Out.Header.Set(name, value)
-				}
-				to.admission.changeRequest(r.Out.Header)
-				to.rule.Requests().Change(r.Out.Header)
-			}
-		},
-	}
 	two.server = &http.Server{
-		Handler: two.routed(proxy), Protocols: only2, ErrorLog: errors,
+		Handler: two, Protocols: only2, ErrorLog: errors,
 		ReadHeaderTimeout: f.limits.Request, IdleTimeout: f.limits.Idle, MaxHeaderBytes: mostHeader,
 		HTTP2: &http.HTTP2Config{MaxReadFrameSize: mostFrame},
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
@@ -118,89 +76,6 @@ func (two *http2) end(conns context.Context) {
 	two.tasks.CloseIdleConnections()
 	two.grpc.CloseIdleConnections()
 	two.old.end()
-}
-
-// routed decides where requests go before h gets them. Once the frontend is retired, it makes clients reconnect to this
-// process's successor.
-func (two *http2) routed(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if two.front.retired.Load() {
-			w.Header().Set("Connection", "close") // makes net/http send GOAWAY
-		}
-		if refused := checkTargetHTTP2(r); refused != nil {
-			refused.write(w, r, nil)
-			return
-		}
-		address, _, _ := net.SplitHostPort(r.RemoteAddr)
-		two.front.proxies.dropClaimsHTTP2(address, r.Header)
-		from := two.front.proxies.client(address, two.front.scheme(),
-			[]byte(strings.Join(r.Header["X-Forwarded-For"], ",")), []byte(lastValue(r.Header["X-Forwarded-Proto"])))
-		asked := &rules.Request{
-			Host: []byte(r.Host), Target: []byte(r.RequestURI),
-			Authorization: []byte(r.Header.Get("Authorization")), Body: max(0, r.ContentLength),
-			Peer:      peerOf(r.Context()),
-			Preflight: r.Method == http.MethodOptions && r.ContentLength == 0 && rules.IsPreflight(maps.Keys(r.Header)),
-		}
-		to, refused := two.front.route(from, asked, func() string { return r.Header.Get("Traceparent") })
-		if to.needsAdmission() { // the context ends if the client leaves
-			refused = two.front.admit(r.Context(), &to, refused, asked, r.Method, r.Header, neverGone)
-		}
-		if to.record != nil {
-			w = to.record.beginHTTP2(w, r)
-			defer to.record.endHTTP2(r)
-		}
-		target := r.RequestURI
-		if refused == nil && to.rule != nil {
-			stripped, ok := to.rule.Strip([]byte(target))
-			if target = string(stripped); !ok {
-				refused = errPath
-			}
-		}
-		if refused == nil {
-			if m := to.to.meter.Load(); m != nil {
-				to.queued = new(visit)
-				*to.queued, refused = m.request([]byte(r.Method), asked.Target)
-				defer to.queued.end()
-			}
-		}
-		if refused != nil {
-			to.record.fails(refused)
-			to.admission.changeResponse(w.Header())
-			refused.write(w, r, to.rule)
-			return
-		}
-		ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), startKey{}, time.Now()))
-		defer cancel(nil)
-		s := newStream(w, &two.front.limits, cancel)
-		defer s.end()
-		to.late = &pause{late: func() { s.abort(errLate) }}
-		defer to.late.close()
-		if to.rule != nil {
-			if to.rule.MaxBody > 0 {
-				r.Body = http.MaxBytesReader(w, r.Body, to.rule.MaxBody)
-			}
-			if to.rule.Timeout != nil && !isGRPC(r) {
-				if to.queued != nil {
-					to.lateAfter = to.rule.Timeout.AsDuration()
-				} else {
-					to.late.begin(to.rule.Timeout.AsDuration())
-				}
-				if r.Body != http.NoBody {
-					r.Body = &taskTime{ReadCloser: r.Body, late: to.late, within: to.rule.Timeout.AsDuration()}
-				}
-			}
-		}
-		if r.Body != http.NoBody && !isGRPC(r) {
-			r.Body = s.upload(r.Body)
-		}
-		r = r.WithContext(context.WithValue(ctx, routeKey{}, to))
-		r.RequestURI = target
-		if to.rule != nil && to.rule.Compress != nil {
-			serveCompressed(h, s, r, to.rule.Compress)
-			return
-		}
-		h.ServeHTTP(s, r)
-	})
 }
 
 // checkTargetHTTP2 refuses what HTTP/1 would. net/http accepts a path in :authority, which a task would take for the
@@ -244,12 +119,10 @@ func (two *http2) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return c, nil
 }
 
-// RoundTrip implements http.RoundTripper.
-func (two *http2) RoundTrip(r *http.Request) (*http.Response, error) {
+// roundTrip sends a request to a task, and waits for the head of the final response.
+func (two *http2) roundTrip(r *http.Request) (*http.Response, error) {
 	to := routeOf(r.Context())
-	if to.queued != nil {
-		defer to.queued.answered()
-	}
+	defer to.visit.answered()
 	c := &call{http2: two, request: r, to: to.to, late: to.late, lateAfter: to.lateAfter}
 	target, err := c.to.forward(r.Context(), c)
 	rec := to.record
@@ -403,23 +276,16 @@ func refuse(w http.ResponseWriter, r *http.Request, err error) {
 	case errors.As(err, &large):
 		err = errBodySize
 	}
-	routeOf(r.Context()).record.fails(err)
-	routeOf(r.Context()).admission.changeResponse(w.Header())
+	to := routeOf(r.Context())
+	to.record.fails(err)
 	if !isGRPC(r) {
-		replyTo(err, routeOf(r.Context()).rule, true).write(w)
+		to.reply(err, true).write(w)
 		return
 	}
+	to.admission.changeResponse(w.Header())
 	for name, values := range grpcStatus(r, err) {
 		w.Header()[name] = values
 	}
 	w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
 	w.WriteHeader(http.StatusOK)
 }
-
-// buffers provides buffers for copying bodies.
-var buffers bufferPool
-
-type bufferPool struct{}
-
-func (bufferPool) Get() []byte  { return chunks.Get().(*[chunk]byte)[:] }
-func (bufferPool) Put(b []byte) { chunks.Put((*[chunk]byte)(b)) }

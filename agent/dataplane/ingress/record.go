@@ -55,20 +55,13 @@ func (f *frontend) record(r route, traceparent func() string) *record {
 	}}
 }
 
-// beginHTTP1 records an HTTP/1 request as the client has sent it.
-func (r *record) beginHTTP1(q *request) {
+// begin records a request as the client has sent it, and makes its span the parent of the task's.
+func (r *record) begin(q *incoming) {
 	if r == nil {
 		return
 	}
-	r.Method, r.Host, r.URI, r.Protocol = string(q.method), string(q.authority), string(q.target), "HTTP/1.1"
-	if q.old {
-		r.Protocol = "HTTP/1.0"
-	}
-	r.begin(&q.headers)
-}
-
-// begin records the header fields of a request, and makes its span the parent of the task's.
-func (r *record) begin(f fieldSet) {
+	r.Method, r.Host, r.URI, r.Protocol = string(q.method), string(q.host), string(q.target), q.protocol
+	f := q.fields
 	r.UserAgent, r.Referer, r.RequestID = f.Get("User-Agent"), f.Get("Referer"), f.Get("X-Request-Id")
 	if r.span != nil {
 		f.Del("Traceparent")

@@ -7,11 +7,8 @@ import (
 	"strings"
 )
 
-// beginHTTP2 records an HTTP/2 request as the client has sent it, and returns what counts its response. endHTTP2 must
-// follow.
-func (r *record) beginHTTP2(w http.ResponseWriter, q *http.Request) http.ResponseWriter {
-	r.Method, r.Host, r.URI, r.Protocol = q.Method, q.Host, q.RequestURI, "HTTP/2"
-	r.begin(q.Header)
+// countHTTP2 counts the body of an HTTP/2 request, and returns what counts its response. endHTTP2 must follow.
+func (r *record) countHTTP2(w http.ResponseWriter, q *http.Request) http.ResponseWriter {
 	if q.Body != http.NoBody {
 		q.Body = &countedBody{q.Body, &r.received}
 	}

@@ -68,6 +68,13 @@ func replyTo(err error, rule *rules.Rule, pages bool) reply {
 	return r
 }
 
+// reply is replyTo with the fields that the route adds.
+func (to *route) reply(err error, pages bool) reply {
+	r := replyTo(err, to.rule, pages)
+	to.admission.changeReply(&r)
+	return r
+}
+
 // publicText returns what a client may know about a failure. The clients of a route learn nothing about tasks, as the
 // access log has that. A published port has no such log, so its clients get the reason.
 func publicText(err error, rule *rules.Rule) string {
@@ -110,9 +117,9 @@ func (r reply) write(w http.ResponseWriter) {
 	_, _ = w.Write(r.body) // the client may have left
 }
 
-// write sends the response to an HTTP/2 request that tasks don't get. The rule may be nil.
-func (r *refusal) write(w http.ResponseWriter, q *http.Request, rule *rules.Rule) {
-	replyTo(r, rule, !isGRPC(q)).write(w)
+// write sends the response to an HTTP/2 request that tasks don't get.
+func (r *refusal) write(w http.ResponseWriter, q *http.Request, to *route) {
+	to.reply(r, !isGRPC(q)).write(w)
 }
 
 // reported is a failure in the translator.

@@ -141,6 +141,9 @@ func (r *request) write(out []byte, from client) []byte {
 	if r.upgrades {
 		out = append(append(append(out, "Connection: Upgrade\r\nUpgrade: "...), r.protocol...), crlf...)
 	}
+	if r.isPrepared {
+		return append(out, crlf...)
+	}
 	out = append(append(out, "X-Forwarded-For: "...), from.address...)
 	out = append(append(out, "\r\nX-Forwarded-Host: "...), r.authority...)
 	out = append(append(out, "\r\nX-Forwarded-Proto: "...), from.scheme...)

@@ -29,13 +29,13 @@ type route struct {
 	late *pause // HTTP/2: ends the request if the response doesn't start in time
 	// lateAfter, unless it is 0, is that time. It starts once there is a task, as the service may have to wake first.
 	lateAfter time.Duration
-	queued    *visit // HTTP/2; nil: the load isn't counted
+	visit     visit
 	// record is for the access log. A request that a rule refuses has one, too.
 	record *record
 
 	auth      *backend // see routing
 	admission *admission
-	encodings *negotiation // HTTP/1; nil: the rule compresses nothing
+	encodings *negotiation // nil: the rule compresses nothing
 }
 
 // challengePath is where CAs check a host name by HTTP (RFC 8555, section 8.3). HTTPS ports answer there too,
@@ -99,67 +99,38 @@ var errPath = &refusal{
 func (x *exchange) choose(ctx context.Context) *refusal {
 	q := &x.request
 	if x.fixed != nil {
-		x.route = route{to: x.fixed, from: client{string(q.forwardedFor), string(q.forwardedProto)}}
+		x.route = route{to: x.fixed, from: client{scheme: string(q.forwardedProto)}}
 		x.limits = x.fixed.translatedLimits()
-		q.forward(q.certificate)
 		return nil
 	}
-	var peer *rules.Peer
+	in := incoming{
+		protocol: "HTTP/1.1", method: q.method, host: q.authority, target: q.target, fields: &q.headers,
+		length: q.body.length, isBare: q.body.empty() && !q.upgrades,
+		canEncode:     !q.old, // without chunks, a client couldn't tell that a body was cut short
+		authorization: q.value("authorization"), forwardedFor: q.forwardedFor, forwardedProto: q.forwardedProto,
+		hasClaims: q.hasClaims, address: x.address, client: x,
+	}
+	if q.old {
+		in.protocol = "HTTP/1.0"
+	}
 	if x.secured != nil {
-		peer = x.secured.peer
+		in.peer = x.secured.peer
 	}
-	x.front.proxies.dropClaims(x.address, &q.headers)
-	from := x.front.proxies.client(x.address, x.front.scheme(), q.forwardedFor, q.forwardedProto)
-	asked := &rules.Request{
-		Host: q.authority, Target: q.target, Authorization: q.value("authorization"), Peer: peer,
-		Body: q.body.length,
-		Preflight: string(q.method) == http.MethodOptions && q.body.empty() && !q.upgrades &&
-			rules.IsPreflight(q.names),
-	}
-	to, refused := x.front.route(from, asked, func() string { return q.Get("traceparent") })
-	if to.needsAdmission() {
-		refused = x.front.admit(ctx, &to, refused, asked, string(q.method), q.asMap(), x.gone)
-	}
-	x.route = to
-	x.record.beginHTTP1(q)
+	var refused *refusal
+	x.route, refused = x.front.prepare(ctx, &in)
 	if x.whole {
 		x.record.fromClient().add(int(q.body.length))
 	}
-	if refused != nil {
-		return refused
+	if refused == nil {
+		q.target, x.limits = in.target, x.route.limits()
 	}
-	x.limits = to.limits()
-	if x.rule != nil {
-		target, ok := x.rule.Strip(q.target)
-		if !ok {
-			return errPath
-		}
-		q.target = target
-	}
-	if x.visit, refused = x.to.meter.Load().request(q.method, asked.Target); refused != nil || x.rule == nil {
-		return refused
-	}
-	x.admission.changeRequest(&q.headers)
-	q.forward(x.rule.Certificate(peer))
-	if x.rule.Compress != nil {
-		x.negotiate()
-	}
-	q.change(x.rule.Requests())
-	return nil
-}
-
-// change sets and removes fields.
-func (h *headers) change(f rules.Fields) {
-	if f.Any() {
-		h.drop(f.Replaces)
-		h.lines = append(h.lines, f.Lines...)
-	}
+	return refused
 }
 
 type routeKey struct{}
 
 // routeOf returns where an HTTP/2 client's request goes.
-func routeOf(ctx context.Context) route { return ctx.Value(routeKey{}).(route) }
+func routeOf(ctx context.Context) *route { return ctx.Value(routeKey{}).(*route) }
 
 // ruleKey identifies a backend of a rule of a frontend.
 type ruleKey struct {

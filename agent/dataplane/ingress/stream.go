@@ -3,7 +3,9 @@ package ingress
 import (
 	"context"
 	"io"
+	"maps"
 	"net/http"
+	"net/textproto"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +22,9 @@ type stream struct {
 
 	mu    sync.Mutex
 	ended bool // the handler returns, after which net/http's ResponseWriter panics
+
+	informing sync.Mutex
+	informed  bool // informational responses come too late
 }
 
 // past is a deadline that has effect at once.
@@ -31,8 +36,29 @@ func newStream(w http.ResponseWriter, l *Limits, cancel context.CancelCauseFunc)
 	return s
 }
 
-// Unwrap is for http.ResponseController.
-func (s *stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
+// inform forwards an informational response. A transport calls it from its own goroutine.
+func (s *stream) inform(status int, fields textproto.MIMEHeader) error {
+	s.informing.Lock()
+	defer s.informing.Unlock()
+	if s.informed {
+		return nil
+	}
+	h := s.Header()
+	final := maps.Clone(h)
+	maps.Copy(h, fields)
+	keepForwarded(h, true)
+	s.WriteHeader(status)
+	clear(h)
+	maps.Copy(h, final)
+	return nil
+}
+
+// stopInforming must be called before the final response: a transport that has failed may still call inform.
+func (s *stream) stopInforming() {
+	s.informing.Lock()
+	defer s.informing.Unlock()
+	s.informed = true
+}
 
 // WriteHeader implements http.ResponseWriter.
 func (s *stream) WriteHeader(status int) {
@@ -47,8 +73,33 @@ func (s *stream) Write(b []byte) (int, error) {
 	return s.ResponseWriter.Write(b)
 }
 
-// FlushError is for http.ResponseController.
-func (s *stream) FlushError() error {
+// copy sends a response's body, whose length is negative if it is unknown. No part of it waits for the next one.
+func (s *stream) copy(body io.Reader, length int64) error {
+	b := chunks.Get().(*[chunk]byte)
+	defer chunks.Put(b)
+	for sent := int64(0); ; {
+		if length < 0 || 0 < sent && sent < length {
+			if err := s.flush(); err != nil {
+				return err
+			}
+		}
+		n, err := body.Read(b[:])
+		if sent += int64(n); n > 0 {
+			if _, err := s.Write(b[:n]); err != nil {
+				return err
+			}
+		}
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			_ = s.flush() // the client gets what has arrived
+			return err
+		}
+	}
+}
+
+func (s *stream) flush() error {
 	s.unread.begin(s.limits.Unread)
 	defer s.unread.end()
 	return http.NewResponseController(s.ResponseWriter).Flush()

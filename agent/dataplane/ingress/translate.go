@@ -29,7 +29,7 @@ func newTranslator(conns context.Context, f *frontend, m *mirror) *translator {
 	t.http1.inner = true
 	t.MaxIdleConnsPerHost, t.IdleConnTimeout, t.DisableCompression = idlePerTask, unusedFor, true
 	t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-		to := routeOf(ctx).to // connections aren't shared between backends: see http2.RoundTrip
+		to := routeOf(ctx).to // connections aren't shared between backends: see http2.roundTrip
 		here, there, err := socketPair()
 		if err != nil {
 			return nil, err

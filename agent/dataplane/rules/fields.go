@@ -3,7 +3,6 @@ package rules
 import (
 	"bytes"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -58,17 +57,6 @@ func (f Fields) Replaces(name []byte) bool {
 // Reserves reports whether the rule decides on a field of requests, so that clients can't send it. r may be nil.
 func (r *Rule) Reserves(name []byte) bool {
 	return r != nil && (r.requests.Replaces(name) || r.Copies(string(name)))
-}
-
-// Change applies the changes to the fields of an HTTP/2 message.
-func (f Fields) Change(h http.Header) {
-	if f.Any() {
-		maps.DeleteFunc(h, func(name string, _ []string) bool { return f.Replaces([]byte(name)) })
-	}
-	for _, line := range f.Lines {
-		name, value, _ := strings.Cut(string(line), ": ")
-		h.Add(name, value)
-	}
 }
 
 // Any reports whether there is anything to change.

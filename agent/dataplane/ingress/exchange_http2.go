@@ -1,0 +1,155 @@
+package ingress
+
+import (
+	"context"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ServeHTTP forwards a request and its response. Once the frontend is retired, it makes clients reconnect to this
+// process's successor.
+func (two *http2) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if two.front.retired.Load() {
+		w.Header().Set("Connection", "close") // makes net/http send GOAWAY
+	}
+	if refused := checkTargetHTTP2(r); refused != nil {
+		refused.write(w, r, &route{})
+		return
+	}
+	acceptsTrailers := r.Header.Get("Te") == "trailers" // net/http refuses other values
+	q := incomingHTTP2(r)
+	to, refused := two.front.prepare(r.Context(), &q)
+	if to.record != nil {
+		w = to.record.countHTTP2(w, r)
+		defer to.record.endHTTP2(r)
+	}
+	if refused != nil {
+		to.record.fails(refused)
+		refused.write(w, r, &to)
+		return
+	}
+	defer to.visit.end()
+	ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), startKey{}, time.Now()))
+	defer cancel(nil)
+	s := newStream(w, &two.front.limits, cancel)
+	defer s.end()
+	to.late = &pause{late: func() { s.abort(errLate) }}
+	defer to.late.close()
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: s.inform})
+	r = r.WithContext(context.WithValue(ctx, routeKey{}, &to))
+	r.RequestURI = string(q.target)
+	to.completeHead(r, acceptsTrailers)
+	to.limit(s, r)
+	a, err := two.roundTrip(r)
+	s.stopInforming()
+	if err != nil {
+		refuse(s, r, err)
+		return
+	}
+	defer a.Body.Close()
+	to.late.close()
+	if to.respondHTTP2(s, a) != nil {
+		panic(http.ErrAbortHandler) // resets the stream, so the client notices that the response is incomplete
+	}
+}
+
+// incomingHTTP2 returns the head of a request, and removes the fields that aren't forwarded.
+func incomingHTTP2(r *http.Request) incoming {
+	q := incoming{
+		protocol: "HTTP/2", method: []byte(r.Method), host: []byte(r.Host), target: []byte(r.RequestURI),
+		fields: r.Header, length: max(0, r.ContentLength), isBare: r.ContentLength == 0, canEncode: !isGRPC(r),
+		authorization:  []byte(r.Header.Get("Authorization")),
+		forwardedFor:   []byte(joined(r.Header, "X-Forwarded-For")),
+		forwardedProto: []byte(lastValue(r.Header["X-Forwarded-Proto"])),
+		peer:           peerOf(r.Context()),
+	}
+	q.address, _, _ = net.SplitHostPort(r.RemoteAddr)
+	q.hasClaims = keepForwarded(r.Header, false)
+	return q
+}
+
+// completeHead adds the fields that request.write adds for HTTP/1.
+func (to *route) completeHead(r *http.Request, acceptsTrailers bool) {
+	if acceptsTrailers {
+		r.Header.Set("Te", "trailers")
+	}
+	r.Header.Add("X-Forwarded-For", to.from.address)
+	r.Header.Add("X-Forwarded-Host", r.Host)
+	r.Header.Add("X-Forwarded-Proto", to.from.scheme)
+	suppressDefaults(r.Header, "User-Agent")
+	// The values arrive after the body, and net/http only takes those whose names are in the map.
+	maps.DeleteFunc(r.Trailer, func(name string, _ []string) bool { return !isTrailer([]byte(name), to.rule) })
+}
+
+// suppressDefaults keeps net/http from adding its own values for the fields that a message lacks.
+func suppressDefaults(h http.Header, names ...string) {
+	for _, name := range names {
+		if h[name] == nil {
+			h[name] = nil // it only checks for the key
+		}
+	}
+}
+
+// limit applies the limits on a request's size and time.
+func (to *route) limit(s *stream, r *http.Request) {
+	var timeout time.Duration
+	if to.rule != nil && !isGRPC(r) {
+		timeout = to.rule.Timeout.AsDuration()
+	}
+	if to.to.meter.Load() != nil {
+		to.lateAfter = timeout
+	} else if timeout > 0 {
+		to.late.begin(timeout)
+	}
+	if r.ContentLength == 0 {
+		r.Body = nil
+		return
+	}
+	r.Body = io.NopCloser(r.Body) // a transport closes it even if it can't connect, and another task is tried
+	if to.rule != nil && to.rule.MaxBody > 0 {
+		r.Body = http.MaxBytesReader(s, r.Body, to.rule.MaxBody)
+	}
+	if timeout > 0 {
+		r.Body = &taskTime{ReadCloser: r.Body, late: to.late, within: timeout}
+	}
+	if !isGRPC(r) {
+		r.Body = s.upload(r.Body)
+	}
+}
+
+// respondHTTP2 forwards a task's final response.
+func (to *route) respondHTTP2(s *stream, a *http.Response) error {
+	keepForwarded(a.Header, true)
+	if len(a.Trailer) > 0 { // net/http has moved the announcement there
+		a.Header.Set("Trailer", strings.Join(slices.Sorted(maps.Keys(a.Trailer)), ", "))
+	}
+	if a.StatusCode == http.StatusNoContent || a.StatusCode == http.StatusNotModified {
+		a.Header.Del("Content-Length") // Go's client would expect a body
+	}
+	e := to.changeResponse(a.StatusCode, a.Header)
+	h := s.Header()
+	maps.Copy(h, a.Header)
+	s.WriteHeader(a.StatusCode)
+	if e != nil {
+		return s.copyCompressed(a.Body, e)
+	}
+	if a.Request.Method == http.MethodHead {
+		return nil
+	}
+	if err := s.copy(a.Body, a.ContentLength); err != nil {
+		return err
+	}
+	clear(h) // or a field would be repeated in a trailer of the same name
+	for name, values := range a.Trailer {
+		if isTrailer([]byte(name), nil) {
+			h[http.TrailerPrefix+name] = values
+		}
+	}
+	return nil
+}
