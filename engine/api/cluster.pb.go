@@ -1590,11 +1590,13 @@ type ServiceStatus struct {
 	Urls           []string               `protobuf:"bytes,22,rep,name=urls,proto3" json:"urls,omitempty"`                         // of its routes
 	OnlyNode       string                 `protobuf:"bytes,23,opt,name=only_node,json=onlyNode,proto3" json:"only_node,omitempty"` // name of the node that has all of its replicas, if others could take some
 	// How the previous task of a slot ended, while the slot restarts with the newest version and isn't ready yet.
-	LastFailure   string            `protobuf:"bytes,24,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
-	HandOvers     map[string]string `protobuf:"bytes,25,rep,name=hand_overs,json=handOvers,proto3" json:"hand_overs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by URL, as in RouteStatus
-	Autoscale     *AutoscaleSpec    `protobuf:"bytes,26,opt,name=autoscale,proto3" json:"autoscale,omitempty"`
-	Pinned        bool              `protobuf:"varint,27,opt,name=pinned,proto3" json:"pinned,omitempty"`                       // with autoscale: an operator has set the count
-	NextStart     *NextStart        `protobuf:"bytes,28,opt,name=next_start,json=nextStart,proto3" json:"next_start,omitempty"` // set if it waits for a request or its schedule, and something restricts that start
+	LastFailure string            `protobuf:"bytes,24,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
+	HandOvers   map[string]string `protobuf:"bytes,25,rep,name=hand_overs,json=handOvers,proto3" json:"hand_overs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by URL, as in RouteStatus
+	Autoscale   *AutoscaleSpec    `protobuf:"bytes,26,opt,name=autoscale,proto3" json:"autoscale,omitempty"`
+	Pinned      bool              `protobuf:"varint,27,opt,name=pinned,proto3" json:"pinned,omitempty"`                       // with autoscale: an operator has set the count
+	NextStart   *NextStart        `protobuf:"bytes,28,opt,name=next_start,json=nextStart,proto3" json:"next_start,omitempty"` // set if it waits for a request or its schedule, and something restricts that start
+	// The published ports and routes that services of other running stacks have too, in words, by their ids.
+	Conflicts     map[string]string `protobuf:"bytes,29,rep,name=conflicts,proto3" json:"conflicts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1821,6 +1823,13 @@ func (x *ServiceStatus) GetPinned() bool {
 func (x *ServiceStatus) GetNextStart() *NextStart {
 	if x != nil {
 		return x.NextStart
+	}
+	return nil
+}
+
+func (x *ServiceStatus) GetConflicts() map[string]string {
+	if x != nil {
+		return x.Conflicts
 	}
 	return nil
 }
@@ -11148,7 +11157,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0estable_release\x18\r \x01(\x04R\rstableRelease\x12\x14\n" +
 	"\x05ahead\x18\x0e \x03(\tR\x05ahead\x12\x1d\n" +
 	"\n" +
-	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\xee\a\n" +
+	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\xf1\b\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -11180,8 +11189,12 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\tautoscale\x18\x1a \x01(\v2\x16.orch.v1.AutoscaleSpecR\tautoscale\x12\x16\n" +
 	"\x06pinned\x18\x1b \x01(\bR\x06pinned\x121\n" +
 	"\n" +
-	"next_start\x18\x1c \x01(\v2\x12.orch.v1.NextStartR\tnextStart\x1a<\n" +
+	"next_start\x18\x1c \x01(\v2\x12.orch.v1.NextStartR\tnextStart\x12C\n" +
+	"\tconflicts\x18\x1d \x03(\v2%.orch.v1.ServiceStatus.ConflictsEntryR\tconflicts\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
+	"\x0eConflictsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Q\n" +
 	"\tNextStart\x12\x12\n" +
@@ -12042,7 +12055,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 189)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 190)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
@@ -12221,508 +12234,510 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*CreateLoginLinkRequest)(nil),      // 174: orch.v1.CreateLoginLinkRequest
 	(*CreateLoginLinkResponse)(nil),     // 175: orch.v1.CreateLoginLinkResponse
 	nil,                                 // 176: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                 // 177: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                 // 178: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 179: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 180: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 181: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 182: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 183: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 184: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 185: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 186: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 187: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 188: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 189: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 190: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 191: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 192: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 193: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                 // 194: orch.v1.BuiltImages
-	(*Change)(nil),                      // 195: orch.v1.Change
-	(*StackSpec)(nil),                   // 196: orch.v1.StackSpec
-	(*Reach)(nil),                       // 197: orch.v1.Reach
-	(*Source)(nil),                      // 198: orch.v1.Source
-	(*Image)(nil),                       // 199: orch.v1.Image
-	(*Op)(nil),                          // 200: orch.v1.Op
-	(*Volume)(nil),                      // 201: orch.v1.Volume
-	(*Rollout)(nil),                     // 202: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 203: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 204: orch.v1.AutoscaleSpec
-	(*Release)(nil),                     // 205: orch.v1.Release
-	(*Task)(nil),                        // 206: orch.v1.Task
-	(*SidecarStatus)(nil),               // 207: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 208: orch.v1.Node
-	(*Network)(nil),                     // 209: orch.v1.Network
-	(*Finding)(nil),                     // 210: orch.v1.Finding
-	(*Backup)(nil),                      // 211: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 212: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 213: orch.v1.BackupWork
-	(*Service)(nil),                     // 214: orch.v1.Service
-	(*Slot)(nil),                        // 215: orch.v1.Slot
-	(*Scale)(nil),                       // 216: orch.v1.Scale
-	(*Load)(nil),                        // 217: orch.v1.Load
-	(*LoadHistory)(nil),                 // 218: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 219: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 220: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 221: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 222: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 223: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 224: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 225: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 226: orch.v1.SecretRotation
-	(*Phrase)(nil),                      // 227: orch.v1.Phrase
-	(*Peer)(nil),                        // 228: orch.v1.Peer
-	(*LoginSettings)(nil),               // 229: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 230: orch.v1.Allowance
-	(*CiRule)(nil),                      // 231: orch.v1.CiRule
-	(*Operator)(nil),                    // 232: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 233: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 234: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 235: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 236: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 237: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 238: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 239: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 240: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 241: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 242: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 243: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 244: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 245: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 246: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 247: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 248: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 249: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 250: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 251: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 252: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 253: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 254: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 255: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 256: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 257: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 258: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 259: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 260: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 261: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 262: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 263: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 264: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 265: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 266: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 267: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 268: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 269: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 270: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 271: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 272: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 273: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 274: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 275: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 276: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 277: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 278: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 279: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 280: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 281: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 282: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 283: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 284: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 285: orch.v1.Membership
+	nil,                                 // 177: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                 // 178: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                 // 179: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                 // 180: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                 // 181: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                 // 182: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                 // 183: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                 // 184: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                 // 185: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                 // 186: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                 // 187: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                 // 188: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                 // 189: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                     // 190: orch.v1.Cluster
+	(*durationpb.Duration)(nil),         // 191: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),       // 192: google.protobuf.Timestamp
+	(*Bundle)(nil),                      // 193: orch.v1.Bundle
+	(*GivenSecret)(nil),                 // 194: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                 // 195: orch.v1.BuiltImages
+	(*Change)(nil),                      // 196: orch.v1.Change
+	(*StackSpec)(nil),                   // 197: orch.v1.StackSpec
+	(*Reach)(nil),                       // 198: orch.v1.Reach
+	(*Source)(nil),                      // 199: orch.v1.Source
+	(*Image)(nil),                       // 200: orch.v1.Image
+	(*Op)(nil),                          // 201: orch.v1.Op
+	(*Volume)(nil),                      // 202: orch.v1.Volume
+	(*Rollout)(nil),                     // 203: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 204: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 205: orch.v1.AutoscaleSpec
+	(*Release)(nil),                     // 206: orch.v1.Release
+	(*Task)(nil),                        // 207: orch.v1.Task
+	(*SidecarStatus)(nil),               // 208: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 209: orch.v1.Node
+	(*Network)(nil),                     // 210: orch.v1.Network
+	(*Finding)(nil),                     // 211: orch.v1.Finding
+	(*Backup)(nil),                      // 212: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 213: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 214: orch.v1.BackupWork
+	(*Service)(nil),                     // 215: orch.v1.Service
+	(*Slot)(nil),                        // 216: orch.v1.Slot
+	(*Scale)(nil),                       // 217: orch.v1.Scale
+	(*Load)(nil),                        // 218: orch.v1.Load
+	(*LoadHistory)(nil),                 // 219: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 220: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 221: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 222: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 223: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 224: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 225: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 226: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 227: orch.v1.SecretRotation
+	(*Phrase)(nil),                      // 228: orch.v1.Phrase
+	(*Peer)(nil),                        // 229: orch.v1.Peer
+	(*LoginSettings)(nil),               // 230: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 231: orch.v1.Allowance
+	(*CiRule)(nil),                      // 232: orch.v1.CiRule
+	(*Operator)(nil),                    // 233: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 234: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 235: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 236: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 237: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 238: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 239: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 240: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 241: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 242: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 243: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 244: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 245: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 246: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 247: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 248: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 249: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 250: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 251: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 252: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 253: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 254: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 255: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 256: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 257: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 258: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 259: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 260: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 261: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 262: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 263: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 264: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 265: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 266: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 267: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 268: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 269: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 270: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 271: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 272: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 273: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 274: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 275: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 276: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 277: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 278: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 279: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 280: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 281: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 282: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 283: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 284: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 285: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 286: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	189, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	190, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	190, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	191, // 3: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	192, // 4: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	193, // 5: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	194, // 6: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	191, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	192, // 3: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	193, // 4: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	194, // 5: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	195, // 6: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 7: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	195, // 8: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	196, // 9: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	196, // 8: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	197, // 9: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	8,   // 10: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	9,   // 11: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	12,  // 12: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	7,   // 13: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	6,   // 14: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	197, // 15: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	198, // 16: orch.v1.Plan.source:type_name -> orch.v1.Source
-	198, // 17: orch.v1.Plan.base_source:type_name -> orch.v1.Source
-	199, // 18: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	200, // 19: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	190, // 20: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	192, // 21: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	198, // 15: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	199, // 16: orch.v1.Plan.source:type_name -> orch.v1.Source
+	199, // 17: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	200, // 18: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	201, // 19: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	191, // 20: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	193, // 21: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	12,  // 22: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	193, // 23: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	194, // 24: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	198, // 25: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	195, // 26: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	194, // 23: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	195, // 24: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	199, // 25: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	196, // 26: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	12,  // 27: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	7,   // 28: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	191, // 29: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	201, // 30: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	198, // 31: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	192, // 29: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	202, // 30: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	199, // 31: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	15,  // 32: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	201, // 33: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	191, // 34: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	202, // 35: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	203, // 36: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	191, // 37: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	191, // 38: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	191, // 39: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	202, // 33: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	192, // 34: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	203, // 35: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	204, // 36: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	192, // 37: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	192, // 38: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	192, // 39: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
 	176, // 40: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	204, // 41: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	205, // 41: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
 	16,  // 42: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	14,  // 43: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	205, // 44: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	206, // 45: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	177, // 46: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	178, // 47: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	23,  // 48: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	191, // 49: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	191, // 50: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	207, // 51: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	14,  // 52: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	208, // 53: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	179, // 54: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	180, // 55: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	181, // 56: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	34,  // 57: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	209, // 58: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	35,  // 59: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	35,  // 60: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	210, // 61: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	40,  // 62: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	182, // 63: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	201, // 64: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	191, // 65: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	201, // 66: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	201, // 67: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	190, // 68: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	40,  // 69: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	191, // 70: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	46,  // 71: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	49,  // 72: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	211, // 73: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	191, // 74: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	201, // 75: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	212, // 76: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	213, // 77: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	214, // 78: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	15,  // 79: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	215, // 80: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	206, // 81: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	202, // 82: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	183, // 83: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	204, // 84: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	216, // 85: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	217, // 86: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	191, // 87: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	218, // 88: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	219, // 89: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	67,  // 90: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	220, // 91: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	221, // 92: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	221, // 93: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	191, // 94: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	221, // 95: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	202, // 96: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	15,  // 97: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	191, // 98: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	191, // 99: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	77,  // 100: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	78,  // 101: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	74,  // 102: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	198, // 103: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	198, // 104: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	200, // 105: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	190, // 106: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	191, // 107: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	222, // 108: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	9,   // 109: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	190, // 110: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	15,  // 111: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	86,  // 112: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	87,  // 113: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	206, // 114: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	184, // 115: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	88,  // 116: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	192, // 117: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	93,  // 118: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	223, // 119: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	191, // 120: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	224, // 121: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	191, // 122: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	198, // 123: orch.v1.Event.source:type_name -> orch.v1.Source
-	225, // 124: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	11,  // 125: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	226, // 126: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	226, // 127: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	185, // 128: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	208, // 129: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	206, // 130: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 131: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	186, // 132: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	208, // 133: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	119, // 134: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	187, // 135: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	227, // 136: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	190, // 137: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	228, // 138: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	191, // 139: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	188, // 140: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	190, // 141: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	228, // 142: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	229, // 143: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	229, // 144: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	228, // 145: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	190, // 146: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	230, // 147: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	231, // 148: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	231, // 149: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	232, // 150: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	153, // 151: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	233, // 152: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	154, // 153: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	234, // 154: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	191, // 155: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	191, // 156: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	191, // 157: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	235, // 158: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	236, // 159: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	237, // 160: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	238, // 161: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	239, // 162: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	240, // 163: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	241, // 164: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	242, // 165: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 166: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 167: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	10,  // 168: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	243, // 169: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	244, // 170: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	245, // 171: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	246, // 172: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	247, // 173: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	248, // 174: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	249, // 175: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	250, // 176: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	251, // 177: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	252, // 178: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	13,  // 179: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	17,  // 180: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	19,  // 181: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	21,  // 182: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	24,  // 183: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	26,  // 184: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	28,  // 185: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	30,  // 186: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	32,  // 187: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	36,  // 188: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	38,  // 189: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	41,  // 190: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	43,  // 191: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	43,  // 192: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	43,  // 193: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	43,  // 194: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	45,  // 195: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	45,  // 196: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	43,  // 197: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	43,  // 198: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	50,  // 199: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	47,  // 200: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	47,  // 201: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	253, // 202: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	254, // 203: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	255, // 204: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	256, // 205: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	257, // 206: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	258, // 207: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	259, // 208: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	260, // 209: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	261, // 210: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	52,  // 211: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	84,  // 212: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	89,  // 213: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	91,  // 214: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	54,  // 215: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	56,  // 216: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	57,  // 217: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	58,  // 218: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	94,  // 219: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	60,  // 220: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	61,  // 221: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	62,  // 222: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	63,  // 223: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	65,  // 224: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	68,  // 225: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	70,  // 226: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	72,  // 227: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	75,  // 228: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	79,  // 229: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	80,  // 230: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	95,  // 231: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	262, // 232: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	263, // 233: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	97,  // 234: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	99,  // 235: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	103, // 236: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	101, // 237: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	105, // 238: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	107, // 239: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	109, // 240: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	151, // 241: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	155, // 242: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	157, // 243: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	159, // 244: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	161, // 245: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	163, // 246: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	165, // 247: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	167, // 248: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	171, // 249: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	173, // 250: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	169, // 251: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	111, // 252: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	113, // 253: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	82,  // 254: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	115, // 255: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	117, // 256: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	120, // 257: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	122, // 258: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	123, // 259: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	125, // 260: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	127, // 261: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	129, // 262: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	145, // 263: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	147, // 264: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	135, // 265: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	130, // 266: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	131, // 267: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	133, // 268: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	137, // 269: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	138, // 270: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	140, // 271: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	141, // 272: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	143, // 273: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	174, // 274: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	149, // 275: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 276: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 277: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	11,  // 278: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	264, // 279: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	265, // 280: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	266, // 281: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	267, // 282: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	268, // 283: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	269, // 284: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	270, // 285: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	271, // 286: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	272, // 287: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	273, // 288: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	14,  // 289: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	18,  // 290: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	20,  // 291: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	22,  // 292: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	25,  // 293: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	27,  // 294: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	29,  // 295: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	31,  // 296: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	33,  // 297: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	37,  // 298: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	39,  // 299: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	42,  // 300: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	44,  // 301: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	44,  // 302: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	44,  // 303: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	44,  // 304: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	46,  // 305: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	46,  // 306: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	46,  // 307: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	44,  // 308: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	51,  // 309: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	48,  // 310: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	48,  // 311: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	274, // 312: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	275, // 313: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	276, // 314: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	277, // 315: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	278, // 316: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	279, // 317: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	280, // 318: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	281, // 319: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	282, // 320: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	53,  // 321: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	85,  // 322: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	90,  // 323: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	92,  // 324: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	55,  // 325: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	11,  // 326: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	11,  // 327: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	59,  // 328: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	11,  // 329: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	11,  // 330: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	11,  // 331: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	11,  // 332: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	64,  // 333: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	66,  // 334: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	69,  // 335: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	71,  // 336: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	73,  // 337: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	76,  // 338: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	283, // 339: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	81,  // 340: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	96,  // 341: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	262, // 342: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	284, // 343: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	98,  // 344: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	100, // 345: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	104, // 346: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	102, // 347: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	106, // 348: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	108, // 349: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	110, // 350: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	152, // 351: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	156, // 352: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	158, // 353: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	160, // 354: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	162, // 355: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	164, // 356: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	166, // 357: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	168, // 358: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	172, // 359: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	172, // 360: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	170, // 361: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	112, // 362: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	114, // 363: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	83,  // 364: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	116, // 365: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	118, // 366: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	121, // 367: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	285, // 368: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	124, // 369: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	126, // 370: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	128, // 371: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	136, // 372: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	146, // 373: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	148, // 374: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	136, // 375: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	136, // 376: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	132, // 377: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	134, // 378: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	230, // 379: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	139, // 380: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	231, // 381: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	142, // 382: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	144, // 383: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	175, // 384: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	150, // 385: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	276, // [276:386] is the sub-list for method output_type
-	166, // [166:276] is the sub-list for method input_type
-	166, // [166:166] is the sub-list for extension type_name
-	166, // [166:166] is the sub-list for extension extendee
-	0,   // [0:166] is the sub-list for field type_name
+	177, // 43: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	14,  // 44: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	206, // 45: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	207, // 46: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	178, // 47: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	179, // 48: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	23,  // 49: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	192, // 50: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	192, // 51: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	208, // 52: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	14,  // 53: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	209, // 54: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	180, // 55: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	181, // 56: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	182, // 57: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	34,  // 58: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	210, // 59: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	35,  // 60: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	35,  // 61: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	211, // 62: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	40,  // 63: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	183, // 64: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	202, // 65: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	192, // 66: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	202, // 67: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	202, // 68: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	191, // 69: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	40,  // 70: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	192, // 71: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	46,  // 72: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	49,  // 73: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	212, // 74: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	192, // 75: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	202, // 76: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	213, // 77: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	214, // 78: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	215, // 79: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	15,  // 80: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	216, // 81: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	207, // 82: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	203, // 83: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	184, // 84: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	205, // 85: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	217, // 86: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	218, // 87: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	192, // 88: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	219, // 89: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	220, // 90: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	67,  // 91: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	221, // 92: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	222, // 93: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	222, // 94: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	192, // 95: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	222, // 96: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	203, // 97: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	15,  // 98: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	192, // 99: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	192, // 100: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	77,  // 101: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	78,  // 102: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	74,  // 103: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	199, // 104: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	199, // 105: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	201, // 106: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	191, // 107: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	192, // 108: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	223, // 109: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	9,   // 110: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	191, // 111: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	15,  // 112: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	86,  // 113: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	87,  // 114: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	207, // 115: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	185, // 116: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	88,  // 117: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	193, // 118: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	93,  // 119: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	224, // 120: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	192, // 121: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	225, // 122: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	192, // 123: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	199, // 124: orch.v1.Event.source:type_name -> orch.v1.Source
+	226, // 125: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	11,  // 126: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	227, // 127: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	227, // 128: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	186, // 129: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	209, // 130: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	207, // 131: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 132: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	187, // 133: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	209, // 134: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	119, // 135: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	188, // 136: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	228, // 137: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	191, // 138: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	229, // 139: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	192, // 140: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	189, // 141: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	191, // 142: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	229, // 143: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	230, // 144: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	230, // 145: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	229, // 146: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	191, // 147: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	231, // 148: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	232, // 149: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	232, // 150: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	233, // 151: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	153, // 152: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	234, // 153: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	154, // 154: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	235, // 155: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	192, // 156: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	192, // 157: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	192, // 158: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	236, // 159: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	237, // 160: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	238, // 161: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	239, // 162: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	240, // 163: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	241, // 164: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	242, // 165: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	243, // 166: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 167: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 168: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	10,  // 169: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	244, // 170: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	245, // 171: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	246, // 172: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	247, // 173: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	248, // 174: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	249, // 175: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	250, // 176: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	251, // 177: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	252, // 178: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	253, // 179: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	13,  // 180: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	17,  // 181: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	19,  // 182: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	21,  // 183: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	24,  // 184: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	26,  // 185: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	28,  // 186: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	30,  // 187: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	32,  // 188: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	36,  // 189: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	38,  // 190: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	41,  // 191: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	43,  // 192: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	43,  // 193: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	43,  // 194: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	43,  // 195: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	45,  // 196: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	45,  // 197: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	43,  // 198: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	43,  // 199: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	50,  // 200: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	47,  // 201: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	47,  // 202: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	254, // 203: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	255, // 204: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	256, // 205: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	257, // 206: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	258, // 207: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	259, // 208: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	260, // 209: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	261, // 210: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	262, // 211: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	52,  // 212: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	84,  // 213: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	89,  // 214: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	91,  // 215: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	54,  // 216: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	56,  // 217: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	57,  // 218: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	58,  // 219: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	94,  // 220: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	60,  // 221: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	61,  // 222: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	62,  // 223: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	63,  // 224: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	65,  // 225: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	68,  // 226: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	70,  // 227: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	72,  // 228: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	75,  // 229: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	79,  // 230: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	80,  // 231: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	95,  // 232: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	263, // 233: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	264, // 234: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	97,  // 235: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	99,  // 236: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	103, // 237: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	101, // 238: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	105, // 239: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	107, // 240: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	109, // 241: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	151, // 242: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	155, // 243: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	157, // 244: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	159, // 245: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	161, // 246: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	163, // 247: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	165, // 248: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	167, // 249: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	171, // 250: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	173, // 251: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	169, // 252: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	111, // 253: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	113, // 254: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	82,  // 255: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	115, // 256: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	117, // 257: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	120, // 258: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	122, // 259: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	123, // 260: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	125, // 261: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	127, // 262: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	129, // 263: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	145, // 264: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	147, // 265: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	135, // 266: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	130, // 267: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	131, // 268: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	133, // 269: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	137, // 270: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	138, // 271: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	140, // 272: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	141, // 273: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	143, // 274: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	174, // 275: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	149, // 276: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 277: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 278: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	11,  // 279: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	265, // 280: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	266, // 281: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	267, // 282: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	268, // 283: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	269, // 284: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	270, // 285: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	271, // 286: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	272, // 287: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	273, // 288: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	274, // 289: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	14,  // 290: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	18,  // 291: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	20,  // 292: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	22,  // 293: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	25,  // 294: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	27,  // 295: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	29,  // 296: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	31,  // 297: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	33,  // 298: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	37,  // 299: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	39,  // 300: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	42,  // 301: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	44,  // 302: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	44,  // 303: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	44,  // 304: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	44,  // 305: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	46,  // 306: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	46,  // 307: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	46,  // 308: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	44,  // 309: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	51,  // 310: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	48,  // 311: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	48,  // 312: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	275, // 313: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	276, // 314: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	277, // 315: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	278, // 316: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	279, // 317: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	280, // 318: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	281, // 319: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	282, // 320: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	283, // 321: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	53,  // 322: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	85,  // 323: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	90,  // 324: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	92,  // 325: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	55,  // 326: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	11,  // 327: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	11,  // 328: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	59,  // 329: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	11,  // 330: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	11,  // 331: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	11,  // 332: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	11,  // 333: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	64,  // 334: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	66,  // 335: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	69,  // 336: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	71,  // 337: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	73,  // 338: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	76,  // 339: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	284, // 340: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	81,  // 341: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	96,  // 342: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	263, // 343: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	285, // 344: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	98,  // 345: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	100, // 346: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	104, // 347: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	102, // 348: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	106, // 349: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	108, // 350: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	110, // 351: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	152, // 352: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	156, // 353: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	158, // 354: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	160, // 355: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	162, // 356: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	164, // 357: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	166, // 358: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	168, // 359: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	172, // 360: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	172, // 361: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	170, // 362: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	112, // 363: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	114, // 364: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	83,  // 365: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	116, // 366: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	118, // 367: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	121, // 368: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	286, // 369: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	124, // 370: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	126, // 371: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	128, // 372: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	136, // 373: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	146, // 374: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	148, // 375: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	136, // 376: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	136, // 377: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	132, // 378: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	134, // 379: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	231, // 380: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	139, // 381: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	232, // 382: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	142, // 383: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	144, // 384: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	175, // 385: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	150, // 386: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	277, // [277:387] is the sub-list for method output_type
+	167, // [167:277] is the sub-list for method input_type
+	167, // [167:167] is the sub-list for extension type_name
+	167, // [167:167] is the sub-list for extension extendee
+	0,   // [0:167] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -12757,7 +12772,7 @@ func file_engine_api_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   189,
+			NumMessages:   190,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
