@@ -52,7 +52,7 @@ var forwardAuthFunc = &Func{
 		{Name: "port", Kind: portNumberKind, Default: "None",
 			Doc: "Port of the service. None means its only port, and requires the value that service() returns."},
 		{Name: "url", Kind: textKind, Default: "None",
-			Doc: "URL of a server outside the cluster, instead of `service`, `path` and `port`."},
+			Doc: "URL of a server outside the cluster or of a route, instead of `service`, `path` and `port`."},
 		{Name: "copy_headers", Kind: list(textKind), Default: "[]",
 			Doc: `Headers to copy from a 2xx response to the request that tasks receive, such as "Remote-User". ` +
 				"Values that the client sends in these headers never reach the tasks."},

@@ -33,10 +33,10 @@ func TestPortsOfRedirects(t *testing.T) {
 		{half, true, "www.a.test", "https://a.test/x"},
 	} {
 		route := &api.RouteSpec{Host: "a.test", Path: "/", Tls: api.TLSInternal, RedirectFrom: []string{"www.a.test"}}
-		var all []*api.Rule
+		var all []*api.Route
 		for _, r := range (&table{routing: c.routing}).routesOf(&api.EndpointService{}, route, nil) {
 			if c.secure == (r.Protocol == api.ProtocolHTTPS) {
-				all = append(all, r.Rule)
+				all = append(all, r)
 			}
 		}
 		q := &rules.Request{Secure: c.secure, Host: []byte(c.host), Target: []byte("/x")}

@@ -31,19 +31,9 @@ func (f *frontend) admit(
 	if refused != nil || rule.ForwardAuth == nil || rule.Exempts(q) {
 		return refused
 	}
-	if loop := rule.AuthLoop(h); loop != nil {
-		return refusalOf(loop)
-	}
-	c := &authCall{client: f.auth, to: to.auth, header: rule.AuthHeader(q, method, h), left: gone}
-	if refused := c.run(ctx, rule.ForwardAuth); refused != nil {
-		return refused
-	}
-	if c.status/100 != 2 {
-		return refusalOf(rule.Denial(c.status, c.answer, c.body))
-	}
-	request, response := rule.Admission(c.answer)
+	request, response, refused := f.check(ctx, to, q, method, h, gone)
 	a.request, a.response = request, append(a.response, response...)
-	return nil
+	return refused
 }
 
 func neverGone() bool { return false }

@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"net/url"
 	"time"
 
+	"orch/agent/dataplane/rules"
 	"orch/engine/api"
 )
 
@@ -49,14 +51,45 @@ func (c *authClient) close() {
 	c.outside.CloseIdleConnections()
 }
 
+// check asks the authentication service of a route about a request. It returns the lines to add to the request and its
+// response, or a refusal.
+func (f *frontend) check(
+	ctx context.Context, to *route, q *rules.Request, method string, h http.Header, gone func() bool,
+) (request, response []string, refused *refusal) {
+	rule := to.rule
+	if loop := rule.AuthLoop(h); loop != nil {
+		return nil, nil, refusalOf(loop)
+	}
+	c := &authCall{
+		client: f.auth, to: to.auth, path: rule.ForwardAuth.Path, header: rule.AuthHeader(q, method, h), left: gone,
+		timeout: rule.ForwardAuth.Timeout.AsDuration(),
+	}
+	if to.authURL != nil {
+		refused = f.askURL(ctx, c, to.authURL, q)
+	} else {
+		refused = c.run(ctx)
+	}
+	switch {
+	case refused != nil:
+	case c.status/100 != 2:
+		refused = refusalOf(rule.Denial(c.status, c.answer, c.body))
+	default:
+		request, response = rule.Admission(c.answer)
+	}
+	return request, response, refused
+}
+
 // authCall is one request to an authentication service. Its tasks are chosen, retried and drained like any others.
 type authCall struct {
-	client *authClient
-	to     *backend // nil: the service is outside the cluster, or stopped
-	path   string
-	header http.Header
-	left   func() bool
-	within time.Duration // for each task; 0: the call as a whole has a limit
+	client  *authClient
+	to      *backend // nil: the service is outside the cluster, or stopped
+	outside *url.URL // nil: the service is in the cluster
+	host    string   // for tasks; empty: the one that the client has asked for
+	path    string
+	header  http.Header
+	left    func() bool
+	timeout time.Duration
+	within  time.Duration // for each task; 0: the call as a whole has a limit
 
 	// The response:
 	status int
@@ -65,23 +98,23 @@ type authCall struct {
 }
 
 // run sends the request, and returns a refusal unless the whole response has arrived.
-func (c *authCall) run(ctx context.Context, spec *api.ForwardAuth) *refusal {
-	limited, cancel := context.WithTimeout(ctx, spec.Timeout.AsDuration())
+func (c *authCall) run(ctx context.Context) *refusal {
+	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	err := errNoTask
 	switch {
-	case spec.Url != "":
-		err = c.fetch(limited, &c.client.outside, spec.Url, "")
+	case c.outside != nil:
+		err = c.fetch(limited, &c.client.outside, c.outside, "")
 	case c.to != nil:
-		c.path = spec.Path
 		v := c.to.meter.Load().arrive()
 		defer v.end()
 		if v.gauge != nil { // waking the service doesn't count toward the timeout
-			limited, c.within = ctx, spec.Timeout.AsDuration()
+			limited, c.within = ctx, c.timeout
 		}
 		var target *api.Target
 		if target, err = c.to.forward(limited, c); err == nil {
 			c.to.release(target)
+			c.to.stick(c, c.answer, target.TaskId, c.header.Get("X-Forwarded-Proto"))
 		}
 	}
 	status := statusOf(err)
@@ -106,10 +139,23 @@ func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
 		ctx, cancel = context.WithTimeout(ctx, c.within)
 		defer cancel()
 	}
-	dial := func(ctx context.Context) (net.Conn, error) { return c.to.reach(ctx, target) }
-	address := fmt.Sprintf("http://%x.%d.task%s", target.TaskId, target.Port, c.path)
-	err := c.fetch(context.WithValue(ctx, authDialKey{}, dial), &c.client.tasks, address,
-		c.header.Get("X-Forwarded-Host"))
+	secure, serial := c.to.secure.Load(), uint64(0)
+	if secure != nil {
+		serial = secure.serial
+	}
+	dial := func(ctx context.Context) (net.Conn, error) {
+		conn, err := c.to.reach(ctx, target)
+		if err != nil || secure == nil {
+			return conn, err
+		}
+		return secure.http1(ctx, conn)
+	}
+	u, err := url.Parse(fmt.Sprintf("http://%x.%d.%d.task%s", target.TaskId, target.Port, serial, c.path))
+	if err != nil {
+		return 0, err
+	}
+	err = c.fetch(context.WithValue(ctx, authDialKey{}, dial), &c.client.tasks, u,
+		cmp.Or(c.host, c.header.Get("X-Forwarded-Host")))
 	var no undialed
 	switch {
 	case err == nil:
@@ -126,17 +172,14 @@ func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
 	return 0, unanswered(target.TaskId, "sent no valid response")
 }
 
-func (c *authCall) safe() bool       { return true }
-func (c *authCall) gone() bool       { return c.left() }
-func (c *authCall) duplicated() bool { return false }
+func (c *authCall) cookies() []string { return c.header["Cookie"] }
+func (c *authCall) safe() bool        { return true }
+func (c *authCall) gone() bool        { return c.left() }
+func (c *authCall) duplicated() bool  { return false }
 
-// fetch sends the request to an address, and reads the response. It follows no redirects. An empty host means the one
-// in the address.
-func (c *authCall) fetch(ctx context.Context, t *http.Transport, address, host string) error {
-	u, err := url.Parse(address)
-	if err != nil {
-		return err
-	}
+// fetch sends the request to a URL, and reads the response. It follows no redirects. An empty host means the one
+// in the URL.
+func (c *authCall) fetch(ctx context.Context, t *http.Transport, u *url.URL, host string) error {
 	r := &http.Request{Method: http.MethodGet, URL: u, Host: host, Header: c.header}
 	a, err := t.RoundTrip(r.WithContext(ctx))
 	if err != nil {

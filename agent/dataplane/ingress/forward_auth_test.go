@@ -133,6 +133,20 @@ func TestForwardAuth(t *testing.T) {
 			v.get("/", "200", "Cookie: _oauth2_proxy=fresh").hasHeader(t, "Set-Cookie", "cart=1")
 		},
 	}, option{
+		name:  "Proxy-Authorization",
+		rules: []*api.Rule{{ForwardAuth: authBy("/")}},
+		task:  reportsForged,
+		prepare: checkedBy(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Proxy-Authorization") == "" {
+				w.Header().Set("Proxy-Authenticate", "Basic")
+				w.WriteHeader(http.StatusProxyAuthRequired)
+			}
+		}),
+		check: func(t *testing.T, v *visitor) {
+			v.get("/", "407").hasHeader(t, "Proxy-Authenticate", "Basic")
+			v.get("/", "200 []", "Proxy-Authorization: forged")
+		},
+	}, option{
 		name:  "what the service receives",
 		rules: []*api.Rule{{ForwardAuth: authBy("/check?a=b", "Authorization", "X-Forwarded-User")}},
 		task:  reportsUser,

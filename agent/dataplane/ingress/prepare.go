@@ -34,7 +34,8 @@ func (f *frontend) prepare(ctx context.Context, q *incoming) (route, *refusal) {
 	}
 	from := f.proxies.client(q.address, f.scheme(), q.forwardedFor, q.forwardedProto)
 	asked := &rules.Request{
-		Host: q.host, Target: q.target, Authorization: q.authorization, Peer: q.peer, Body: q.length,
+		Checks: q.fields.Values(rules.CheckField),
+		Host:   q.host, Target: q.target, Authorization: q.authorization, Peer: q.peer, Body: q.length,
 		Preflight: string(q.method) == http.MethodOptions && q.isBare && rules.IsPreflight(namesOf(q.fields)),
 	}
 	to, refused := f.route(from, asked, func() string { return q.fields.Get("Traceparent") })

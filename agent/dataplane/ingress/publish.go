@@ -56,6 +56,7 @@ type Publisher struct {
 	proxies      proxies
 	pump         pump.Pump
 	draining     atomic.Bool
+	portals      atomic.Pointer[portals]
 
 	mu        sync.Mutex
 	ctx       context.Context
@@ -130,7 +131,7 @@ func (p *Publisher) publish(routes []*api.Route) (listening []*frontend) {
 			f = &frontend{
 				backend: p.backend(r), hostIP: r.HostIp, port: r.Port, address: address, protocol: r.Protocol,
 				inside: r.Inside, sockets: p.Sockets, logger: p.Logger, tried: make(chan struct{}),
-				certificates: &p.certificates, proxies: &p.proxies, work: &p.work,
+				certificates: &p.certificates, proxies: &p.proxies, work: &p.work, portals: &p.portals,
 				logAccess: p.LogAccess, trace: p.Trace, limiters: &p.limiters, draining: &p.draining,
 			}
 			if f.secure() {
@@ -146,6 +147,7 @@ func (p *Publisher) publish(routes []*api.Route) (listening []*frontend) {
 		published[key] = true
 		f.set(r)
 	}
+	p.portals.Store(portalsOf(p.frontends, routes)) // before a new rule sends its first check
 	for key, f := range p.frontends {
 		p.closed = append(p.closed, f.setRules(rows[key], p.backend)...)
 		if !wanted[key] {

@@ -19,6 +19,12 @@ type routing struct {
 	rules *rules.Table
 	to    []*backend // by Rule.Index
 	auth  []*backend // likewise, of forward_auth; nil if a rule has no such service
+	urls  []*authURL // likewise
+}
+
+// follow returns where a rule leads.
+func (all *routing) follow(r *rules.Rule) route {
+	return route{rule: r, to: all.to[r.Index], auth: all.auth[r.Index], authURL: all.urls[r.Index]}
 }
 
 // route is where a request goes.
@@ -34,6 +40,7 @@ type route struct {
 	record *record
 
 	auth      *backend // see routing
+	authURL   *authURL
 	admission *admission
 	encodings *negotiation // nil: the rule compresses nothing
 }
@@ -46,7 +53,7 @@ const challengePath = "/.well-known/acme-challenge/"
 func (f *frontend) route(from client, q *rules.Request, traceparent func() string) (route, *refusal) {
 	all := f.routing.Load()
 	if all == nil {
-		return route{to: f.backend, from: from}, nil
+		return route{to: f.backend, from: from}, f.refer(q, publishedPortal)
 	}
 	if answer := f.health(q.Target); answer != nil {
 		return route{}, answer
@@ -62,14 +69,18 @@ func (f *frontend) route(from client, q *rules.Request, traceparent func() strin
 		if ambiguous {
 			return route{}, errPath
 		}
-		return route{to: f.backend, from: from}, nil
+		return route{to: f.backend, from: from}, f.refer(q, publishedPortal)
 	}
 	to, answer := route{from: from}, rules.Unknown
 	if rule != nil {
-		to.to, to.auth, to.rule = all.to[rule.Index], all.auth[rule.Index], rule
+		to = all.follow(rule)
+		to.from = from
 		to.record = f.record(to, traceparent) // before the answer: checking a password takes time
 		if ambiguous {
 			return to, errPath
+		}
+		if referral := f.refer(q, rule.Name); referral != nil && rule.Admits(q.Client) {
+			return to, referral
 		}
 		answer = rule.Answer(q)
 	}
@@ -151,7 +162,7 @@ func (f *frontend) setRules(rows []*api.Route, create func(*api.Route) *backend)
 	before := f.byRule
 	f.byRule = map[ruleKey]*backend{}
 	all := &routing{to: make([]*backend, len(rows)), auth: make([]*backend, len(rows))}
-	specs, served := make([]*api.Rule, len(rows)), make(map[ruleKey]bool, len(rows))
+	served := make(map[ruleKey]bool, len(rows))
 	use := func(k ruleKey, r *api.Route) *backend {
 		b := before[k]
 		if b == nil {
@@ -165,7 +176,7 @@ func (f *frontend) setRules(rows []*api.Route, create func(*api.Route) *backend)
 	for i, r := range rows {
 		k := ruleKey{host: r.Rule.Host, path: r.Rule.Path, service: r.Service}
 		served[ruleKey{host: k.host, path: k.path}] = true
-		all.to[i], specs[i] = use(k, r), r.Rule
+		all.to[i], all.urls = use(k, r), append(all.urls, authURLOf(r))
 		all.to[i].timeout.Store(int64(r.Rule.Timeout.AsDuration()))
 		if auth := authRoute(r); auth != nil {
 			k.authService, k.authPort = auth.Service, r.Rule.ForwardAuth.Port
@@ -184,7 +195,7 @@ func (f *frontend) setRules(rows []*api.Route, create func(*api.Route) *backend)
 		f.routing.Store(nil)
 		return left
 	}
-	all.rules = rules.New(specs)
+	all.rules = rules.New(rows)
 	f.limiters.Share(all.rules)
 	if earlier := f.routing.Load(); earlier != nil {
 		all.rules.Remember(earlier.rules)

@@ -11,9 +11,10 @@ type Request struct {
 	Secure        bool   // the client uses HTTPS
 	Host, Target  []byte // the target is the path with the query
 	Authorization []byte
-	Peer          *Peer // nil: the connection didn't ask for a certificate
-	Body          int64 // bytes; 0 if that isn't known yet
-	Preflight     bool  // of CORS; see IsPreflight
+	Peer          *Peer    // nil: the connection didn't ask for a certificate
+	Body          int64    // bytes; 0 if that isn't known yet
+	Preflight     bool     // of CORS; see IsPreflight
+	Checks        []string // the values of CheckField
 }
 
 // Answer is the response to a request that tasks don't get.
@@ -31,9 +32,15 @@ var Unknown = &Answer{Status: http.StatusNotFound, Text: "no route for this host
 
 // Answer returns the answer to a request, or nil if tasks get it.
 func (r *Rule) Answer(q *Request) *Answer {
-	switch {
-	case !r.Admits(q.Client):
+	if !r.Admits(q.Client) {
 		return &Answer{Status: http.StatusForbidden, Text: "this address may not send requests here"}
+	}
+	return r.AnswerAllowed(q)
+}
+
+// AnswerAllowed is Answer for a request from an address that the rule admits.
+func (r *Rule) AnswerAllowed(q *Request) *Answer {
+	switch {
 	case r.Redirect != "" && !(r.PlainOnly && q.Secure):
 		// 308 keeps the method, so that a POST stays one.
 		return &Answer{

@@ -59,7 +59,7 @@ func asCA(c *x509.Certificate) {
 func TestClientCertificates(t *testing.T) {
 	ours, theirs := sign(t, nil, "ours", asCA), sign(t, nil, "theirs", asCA)
 	between := sign(t, ours, "between", asCA)
-	all := New([]*api.Rule{
+	all := tableOf([]*api.Rule{
 		{Host: "a.test", Path: "/", Certified: true, ClientCas: [][]byte{ours.Raw}},
 		{Host: "a.test", Path: "/open"},
 		{Host: "b.test", Path: "/", Certified: true, ClientCas: [][]byte{theirs.Raw, ours.Raw}},
@@ -143,7 +143,7 @@ func TestClientCertificates(t *testing.T) {
 func TestCertificateExpiresDuringConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := sign(t, nil, "ca", asCA)
-		rule := New([]*api.Rule{{Host: "a.test", Path: "/", Certified: true, ClientCas: [][]byte{ca.Raw}}})
+		rule := tableOf([]*api.Rule{{Host: "a.test", Path: "/", Certified: true, ClientCas: [][]byte{ca.Raw}}})
 		q := &Request{Host: []byte("a.test"), Target: []byte("/")}
 		q.Peer = rule.Question("a.test").Answered([]*x509.Certificate{sign(t, ca, "ann", nil).Certificate})
 		for i, want := range []bool{true, true, false} {
@@ -157,7 +157,7 @@ func TestCertificateExpiresDuringConnection(t *testing.T) {
 
 // The most exact name decides who terminates TLS. A request that comes by another connection goes nowhere.
 func TestPassthrough(t *testing.T) {
-	all := New([]*api.Rule{
+	all := tableOf([]*api.Rule{
 		{Host: "db.test", Path: "/", Passthrough: true, Allow: []string{"10.0.0.0/8"}},
 		{Host: "*.db.test", Path: "/", Passthrough: true},
 		{Host: "web.db.test", Path: "/api"},

@@ -6,16 +6,18 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"orch/engine/api"
 )
 
 // The protocol of forward_auth is that of Traefik (pkg/middlewares/auth/forward.go) and Caddy
 // (modules/caddyhttp/reverseproxy/forwardauth): a GET request without a body describes the client's request. A 2xx
 // response admits it, and the client gets any other one.
 
-// hopFields concern one connection, or the framing of one message.
+// hopFields concern one connection, or the framing of one message. Proxy-Authorization and Proxy-Authenticate aren't
+// among them, as the authentication service acts for the proxy.
 var hopFields = []string{
-	"connection", "content-length", "keep-alive", "proxy-authenticate", "proxy-authorization", "proxy-connection",
-	"te", "trailer", "transfer-encoding", "upgrade",
+	"connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade",
 }
 
 // unaskedFields of a request would change how the authentication service responds, or who it takes the client for.
@@ -28,7 +30,7 @@ var unaskedFields = []string{
 func (r *Rule) AuthHeader(q *Request, method string, sent http.Header) http.Header {
 	h := http.Header{"User-Agent": {""}} // or net/http would add its own
 	for name, values := range sent {
-		isCredential := name == "Authorization" || name == "Cookie"
+		isCredential := name == "Authorization" || name == "Proxy-Authorization" || name == "Cookie"
 		if !isAmong(name, hopFields) && !isAmong(name, unaskedFields) && !startsLike(name, "x-forwarded-") &&
 			!startsLike(name, "x-original-") && (isCredential || !r.Copies(name)) {
 			h[name] = values
@@ -48,18 +50,21 @@ func (r *Rule) AuthHeader(q *Request, method string, sent http.Header) http.Head
 		h.Set(name, value)
 	}
 	if r.ForwardAuth.Url != "" {
-		h[checkField] = append(slices.Clip(h[checkField]), r.Host+r.Path)
+		h[CheckField] = append(slices.Clip(sent[CheckField]), r.Name) // even if copy_headers names it
 	}
 	return h
 }
 
-// checkField names the rules for which a request to the URL of a forward_auth is the check.
-const checkField = "X-Orch-Forward-Auth"
+// CheckField names the rules for which a request to the URL of a forward_auth is the check.
+const CheckField = "X-Orch-Forward-Auth"
+
+// NameOf returns the name of a rule in header fields, which is the same on all nodes and ports.
+func NameOf(r *api.Rule) string { return r.Host + strings.ReplaceAll(r.Path, ",", "%2C") }
 
 // AuthLoop returns the answer to a request that is this rule's own check, which would need another one without end. It
 // returns nil for other requests.
 func (r *Rule) AuthLoop(sent http.Header) *Answer {
-	if !slices.Contains(sent[checkField], r.Host+r.Path) {
+	if !slices.Contains(sent[CheckField], r.Name) {
 		return nil
 	}
 	return &Answer{Status: http.StatusLoopDetected, Text: "the url of forward_auth leads back to the route that it " +

@@ -11,7 +11,7 @@ import (
 func TestRememberedPasswords(t *testing.T) {
 	const right, changed = "ann:{SHA}qUqP5cyxm6YcTAhz05Hph5gvu9M=", "ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ="
 	table := func(path, user string) *Table {
-		return New([]*api.Rule{{Host: "a.test", Path: "/", Users: []string{user}}, {Host: "a.test", Path: path}})
+		return tableOf([]*api.Rule{{Host: "a.test", Path: "/", Users: []string{user}}, {Host: "a.test", Path: path}})
 	}
 	rule := func(t *Table) *Rule { return t.Find([]byte("a.test"), []byte("/")) }
 	before := table("/x", right)

@@ -95,7 +95,7 @@ func TestNoReadingGetsPastAGuard(t *testing.T) {
 				all = append(all, rule)
 			}
 		}
-		table := New(all)
+		table := tableOf(all)
 		for range 40 {
 			sent := somePath(r)
 			chosen, ambiguous := table.Choose([]byte("a.test"), []byte(sent))
@@ -140,7 +140,7 @@ func TestNoReadingGetsPastAGuard(t *testing.T) {
 
 func TestAmbiguousPaths(t *testing.T) {
 	users := []string{"ann:x"}
-	table := New([]*api.Rule{
+	table := tableOf([]*api.Rule{
 		{Host: "a.test", Path: "/"}, {Host: "a.test", Path: "/admin", Users: users},
 		{Host: "a.test", Path: "/admin/open"}, {Host: "a.test", Path: "/admin/café"},
 		{Host: "a.test", Path: "/admin/same", Users: users},

@@ -24,7 +24,9 @@ type Table struct {
 // Rule is an api.Rule, prepared for requests. It is safe for concurrent use.
 type Rule struct {
 	*api.Rule
-	Index int // in the list that the table was made of
+	Index   int    // in the list that the table was made of
+	Name    string // see NameOf
+	Service string // id
 
 	path     string   // without a slash at the end
 	segments [][]byte // of path
@@ -38,12 +40,13 @@ type Rule struct {
 	maintenance *maintenance // nil: off
 }
 
-// New returns the table of these rules.
-func New(all []*api.Rule) *Table {
+// New returns the table of the rules of these routes.
+func New(all []*api.Route) *Table {
 	t := &Table{hosts: map[string][]*Rule{}}
-	for i, spec := range all {
+	for i, route := range all {
+		spec := route.Rule
 		r := &Rule{
-			Rule: spec, Index: i, path: strings.TrimSuffix(spec.Path, "/"),
+			Rule: spec, Index: i, Name: NameOf(spec), Service: route.Service, path: strings.TrimSuffix(spec.Path, "/"),
 			allow:    ParseNetworks(spec.Allow),
 			requests: fields(requestHeaders(spec), true), responses: fields(spec.Headers, false),
 		}

@@ -16,7 +16,7 @@ func table(t *testing.T) *Table {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New([]*api.Rule{
+	return tableOf([]*api.Rule{
 		{Host: "shop.test", Path: "/"},
 		{Host: "shop.test", Path: "/cart", StripPath: true},
 		{Host: "shop.test", Path: "/cart/old", Redirect: "https://shop.test"},
@@ -88,7 +88,7 @@ func TestStrip(t *testing.T) {
 func TestAnswer(t *testing.T) {
 	all := table(t)
 	basic := func(user string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(user)) }
-	behind := New([]*api.Rule{{Host: "a.test", Path: "/", Redirect: "https://a.test", PlainOnly: true}})
+	behind := tableOf([]*api.Rule{{Host: "a.test", Path: "/", Redirect: "https://a.test", PlainOnly: true}})
 	q := &Request{Host: []byte("a.test"), Target: []byte("/")}
 	if rule := behind.Find(q.Host, q.Target); rule.Answer(q) == nil {
 		t.Error("a request without HTTPS is not redirected")
@@ -141,11 +141,20 @@ func BenchmarkFind(b *testing.B) {
 	for i := range 1000 {
 		all = append(all, &api.Rule{Host: fmt.Sprintf("a%d.test", i), Path: "/"})
 	}
-	t := New(all)
+	t := tableOf(all)
 	b.ReportAllocs()
 	for b.Loop() {
 		if t.Find([]byte("a500.test"), []byte("/some/path?and=query")) == nil {
 			b.Fatal("not found")
 		}
 	}
+}
+
+// tableOf returns a table in which each rule leads to its own service.
+func tableOf(all []*api.Rule) *Table {
+	var routes []*api.Route
+	for _, r := range all {
+		routes = append(routes, &api.Route{Rule: r, Service: NameOf(r)})
+	}
+	return New(routes)
 }
