@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 
@@ -139,17 +138,21 @@ func mayEnter(ctx context.Context, v state.View, serviceID string, task *api.Tas
 	if task == nil {
 		return c.refuse(action, errors.New("the task's version is no longer kept"))
 	}
+	return c.refuse(action, confine.Refuse(c.holder, c.grants, c.taskReaches(stack, name, task)))
+}
+
+// taskReaches returns what a program reaches from inside a task of the service with a name.
+func (c *confinement) taskReaches(stack, name string, task *api.TaskSpec) []*api.Reach {
 	// A task only names its volumes, networks and secrets. Its release declares them, and may not be the newest.
 	all, version := confine.TaskReaches(spec.Find(c.stacks, stack), name, task), spec.Version(task)
-	for _, r := range v.Releases(stack) {
+	for _, r := range c.view.Releases(stack) {
 		if svc := spec.Find(r.Spec.GetServices(), name); svc != nil && spec.Version(svc.Task) == version {
 			all = append(all, confine.TaskReaches(r.Spec, name, task)...)
 		}
 	}
-	all = c.withVolumes(all, stack, func(vol *api.VolumeSpec) bool {
+	return c.withVolumes(all, stack, func(vol *api.VolumeSpec) bool {
 		return !vol.External && spec.Mounts(task, vol.Name)
 	})
-	return c.refuse(action, confine.Refuse(c.holder, c.grants, all))
 }
 
 // addMissingGrants tells a confined caller what it may not do with a service in one of its own stacks.
@@ -168,40 +171,6 @@ func addMissingGrants(ctx context.Context, v state.View, out *api.InspectService
 		}
 		isChecked[t.Version] = true
 	}
-}
-
-// mayTransfer returns an error if the caller is confined, and has no grant for the data that it exports or imports.
-func mayTransfer(ctx context.Context, v state.View, row *api.Volume) error {
-	c := confinementOf(ctx, v)
-	if c == nil {
-		return nil
-	}
-	name := row.Name()
-	all := c.withVolumes(nil, row.Stack(), func(vol *api.VolumeSpec) bool {
-		prefix, _, perTask := strings.Cut(vol.Name, "${")
-		return vol.Name == name || perTask && strings.HasPrefix(name, prefix)
-	})
-	if strings.HasPrefix(name, "/") {
-		all = append(all, &api.Reach{Grant: "bind:" + name, What: fmt.Sprintf("keeps data in the node's %q", name)})
-	}
-	return c.refuse(fmt.Sprintf("export or import %q", row.Id), confine.Refuse(c.holder, c.grants, all))
-}
-
-// mayAdopt returns an error if the caller is confined, and has no grant for a Docker volume that rows take over. Its
-// name may be like the stack's, but the caller chooses that.
-func mayAdopt(ctx context.Context, v state.View, rows []*api.Volume) error {
-	c := confinementOf(ctx, v)
-	if c == nil {
-		return nil
-	}
-	var all []*api.Reach
-	for _, row := range rows {
-		if row.Former != "" {
-			what := fmt.Sprintf("takes over the Docker volume %q", row.Former)
-			all = append(all, &api.Reach{Grant: "volume:" + row.Former, What: what})
-		}
-	}
-	return c.refuse("adopt this volume", confine.Refuse(c.holder, c.grants, all))
 }
 
 // changedReaches returns what the new and changed services of a plan reach, and any other reach that is new.

@@ -120,6 +120,9 @@ func (s *Server) propose(ctx context.Context, c *api.Command) (state.Result, err
 	if err := access.MayPropose(s.Store.View(), ca.From(ctx), c); err != nil {
 		return state.Result{}, err
 	}
+	if err := mayChangeData(ctx, s.Store.View(), c); err != nil {
+		return state.Result{}, err
+	}
 	c.Time = timestamppb.Now()
 	r, err := s.Store.Propose(ctx, c)
 	if err != nil {

@@ -66,6 +66,9 @@ func (s *Server) openArchive(
 	if err == nil {
 		err = mayTransfer(ctx, v, row)
 	}
+	if err == nil && m.Archive.Operation != "" { // another operator may have started the import
+		err = mayReplace(ctx, v, row)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,11 @@ func (s *Server) RemoveVolume(
 	if err != nil {
 		return nil, err
 	}
+	if len(atOnce) > 0 { // no command is proposed for these
+		if err := mayReplace(ctx, v, &api.Volume{Id: request.Volume}); err != nil {
+			return nil, err
+		}
+	}
 	out := &api.RemoveVolumeResponse{}
 	for _, x := range atOnce {
 		out.Deleted = append(out.Deleted, x.Node)

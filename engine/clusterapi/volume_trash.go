@@ -85,7 +85,7 @@ func (s *Server) decideVolume(
 			out.Forgotten = append(out.Forgotten, v.Volume(row.Key()))
 		}
 		if r.DryRun {
-			return nil, nil
+			return nil, mayChangeData(ctx, v, volume.Command(c))
 		}
 		audit.Describe(ctx, &api.AuditEntry{Detail: describeCopies(r, out)})
 		return c, nil

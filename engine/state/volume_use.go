@@ -35,6 +35,27 @@ func (v View) VolumeUsers(row *api.Volume) (slots []string) {
 	return slots
 }
 
+// Mounters returns the names and tasks of the services that mount a row's volume, or a folder that overlaps its own.
+// It considers PossibleSpecs, and the older versions that still run.
+func (v View) Mounters(row *api.Volume) []*api.ServiceSpec {
+	all, stack := v.PossibleSpecs(row.Stack()), &api.StackSpec{Name: row.Stack()}
+	for _, svc := range v.ServicesOf(stack.Name) {
+		seen := map[string]bool{}
+		for _, t := range v.TasksOf(svc.Id) {
+			if Live(t) && !seen[t.Version] {
+				seen[t.Version] = true
+				all = append(all, &api.ServiceSpec{Name: svc.Name, Task: v.Version(svc.Id, t.Version).GetTask()})
+			}
+		}
+	}
+	return slices.DeleteFunc(all, func(s *api.ServiceSpec) bool {
+		return !slices.ContainsFunc(s.Task.GetMounts(), func(m *api.Mount) bool {
+			source := spec.SourceOf(stack, s.Name, m)
+			return mayName(source, row.Name()) || m.Type == api.MountBind && spec.Overlap(source, row.Name())
+		})
+	})
+}
+
 // Declaration is what the services of a stack say about a volume.
 type Declaration int
 
