@@ -93,7 +93,10 @@ func (c *confinement) checkGrants(next *api.StackSpec) error {
 }
 
 func (c *confinement) checkLimits(next *api.StackSpec) error {
-	usage := confine.Usage{Stacks: c.stacks, Nodes: len(c.view.Nodes())}
+	usage := confine.Usage{Stacks: c.stacks, Nodes: len(c.view.Nodes()), Possible: map[string][]*api.ServiceSpec{}}
+	for _, s := range c.stacks {
+		usage.Possible[s.Name] = c.view.PossibleSpecs(s.Name)
+	}
 	return confine.CheckLimits(c.view.Allowance(c.holder), usage, next)
 }
 

@@ -93,7 +93,7 @@ type Server struct {
 	Scaling func(svc *api.Service, history bool) *api.GetScalingResponse
 
 	links     links
-	releasing sync.Mutex // held while a release whose checks depend on other stacks is checked and committed
+	releasing sync.Mutex // held while a command whose checks depend on other stacks is checked and committed
 
 	targeting sync.Mutex // held while a backup target is tested and stored
 }
@@ -106,21 +106,22 @@ var refusalCodes = map[state.RefusalKind]connect.Code{
 
 // propose commits a command. It returns refusals with the code that clients act on.
 func (s *Server) propose(ctx context.Context, c *api.Command) (state.Result, error) {
-	if v, put := s.Store.View(), c.GetPutRelease(); put != nil && (access.AddsRoutes(v, c) || holderOf(ctx, v) != "") {
+	if isClaiming(c) {
 		s.releasing.Lock()
 		defer s.releasing.Unlock()
 		if err := ctx.Err(); err != nil {
 			return state.Result{}, coded(err)
 		}
-		if err := recheckLimits(ctx, s.Store.View(), put.Release.Spec); err != nil {
-			return state.Result{}, err
-		}
 		ctx = context.WithoutCancel(ctx) // the next check must see the outcome, even if this caller hangs up
 	}
-	if err := access.MayPropose(s.Store.View(), ca.From(ctx), c); err != nil {
+	v := s.Store.View()
+	if err := access.MayPropose(v, ca.From(ctx), c); err != nil {
 		return state.Result{}, err
 	}
-	if err := mayChangeData(ctx, s.Store.View(), c); err != nil {
+	if err := mayChangeData(ctx, v, c); err != nil {
+		return state.Result{}, err
+	}
+	if err := s.checkClaims(ctx, v, c); err != nil {
 		return state.Result{}, err
 	}
 	c.Time = timestamppb.Now()

@@ -16,7 +16,7 @@ func (f *feed) touchRivals() {
 		before := l.rivals
 		l.rivals = nil
 		for _, r := range svc.GetSpec().GetRoutes() {
-			for _, rival := range f.view.Rivals(svc, r) {
+			for _, rival := range f.view.AllRivals(svc, r) {
 				l.rivals = append(l.rivals, rival.Service.Id)
 			}
 		}

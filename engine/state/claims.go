@@ -1,6 +1,12 @@
 package state
 
-import "orch/engine/api"
+import (
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
 
 // A rule between stacks must hold for all that a stack can come to run by itself, because nobody can refuse an
 // automatic rollback or the start of a queued release.
@@ -45,4 +51,34 @@ func (v View) PossibleSpecs(stack string) (all []*api.ServiceSpec) {
 		}
 	}
 	return all
+}
+
+// claimKeys returns the keys of servicesByFeature for published ports and the host names of routes.
+func claimKeys(ports []*api.PortSpec, routes ...*api.RouteSpec) (keys []string) {
+	for _, p := range ports {
+		if p.Publish > 0 {
+			keys = append(keys, "port:"+itoa(uint64(p.Publish)))
+		}
+	}
+	for _, r := range routes {
+		for _, name := range spec.RouteNames(r) {
+			keys = append(keys, "host:"+name)
+		}
+	}
+	return keys
+}
+
+// claimants returns the services of other stacks that have one of the keys, sorted by id.
+func (v View) claimants(stack string, keys []string) (all []*api.Service) {
+	for _, key := range keys {
+		all = append(all, find[*api.Service](v, servicesByFeature, key)...)
+	}
+	all = slices.DeleteFunc(all, func(svc *api.Service) bool { return svc.Stack == stack })
+	slices.SortFunc(all, func(a, b *api.Service) int { return strings.Compare(a.Id, b.Id) })
+	return slices.Compact(all)
+}
+
+// Claimants returns the services of other stacks that have a service's port numbers or host names, sorted by id.
+func (v View) Claimants(svc *api.Service) []*api.Service {
+	return v.claimants(svc.Stack, claimKeys(svc.GetSpec().GetPorts(), svc.GetSpec().GetRoutes()...))
 }

@@ -22,19 +22,18 @@ type Rival struct {
 	Serves  bool // it gets the requests, and the given route doesn't
 }
 
-// Rivals returns the rivals of a service's route.
-func (v View) Rivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
-	others := find[*api.Service](v, servicesByFeature, takesOverFrom+svc.Stack)
-	if r.TakeOver != "" {
-		for _, other := range v.ServicesOf(r.TakeOver) {
-			if !slices.Contains(others, other) {
-				others = append(others, other)
-			}
-		}
-	}
-	for _, other := range others {
+// Rivals returns the rivals with which a service's route has a hand-over.
+func (v View) Rivals(svc *api.Service, r *api.RouteSpec) []Rival {
+	return slices.DeleteFunc(v.AllRivals(svc, r), func(rival Rival) bool {
+		return !spec.HandsOver(svc.Stack, r, rival.Service.Stack, rival.Route)
+	})
+}
+
+// AllRivals also returns the rivals without a hand-over, such as a stack that has got the route of a stopped one.
+func (v View) AllRivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
+	for _, other := range v.claimants(svc.Stack, claimKeys(nil, r)) {
 		for _, theirs := range other.Spec.GetRoutes() {
-			if spec.HandsOver(svc.Stack, r, other.Stack, theirs) && spec.RouteClash(r, theirs) != "" {
+			if spec.RouteClash(r, theirs) != "" {
 				all = append(all, Rival{other, theirs, v.prevails(other, theirs, svc, r)})
 			}
 		}
@@ -46,6 +45,9 @@ func (v View) Rivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
 func (v View) prevails(x *api.Service, a *api.RouteSpec, y *api.Service, b *api.RouteSpec) bool {
 	if idle := v.Idle(y); idle != v.Idle(x) {
 		return idle
+	}
+	if !spec.HandsOver(x.Stack, a, y.Stack, b) {
+		return false
 	}
 	// A route that takes nothing over ranks above one that has yet to, and below one that has. If each route names the
 	// other's stack, the later hand-over counts.
@@ -63,7 +65,7 @@ func (v View) prevails(x *api.Service, a *api.RouteSpec, y *api.Service, b *api.
 func (v View) ServedRoutes(svc *api.Service) (all []*api.RouteSpec) {
 	for _, r := range svc.Spec.GetRoutes() {
 		served := r
-		for _, rival := range v.Rivals(svc, r) {
+		for _, rival := range v.AllRivals(svc, r) {
 			if rival.Serves && served != nil {
 				served = without(served, rival.Route)
 			}

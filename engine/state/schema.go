@@ -94,13 +94,14 @@ func subset[T any](table *rows.Table, is func(T) bool) *rows.Index {
 // The keys of servicesByFeature.
 const withRoutes, withAlerts, withAutoscale = "routes", "alerts", "autoscale"
 
-// The keys of servicesByFeature for a route with take_over. Its own stack, the other one and its host name follow.
-const takesOverIn, takesOverFrom, takesOverHost = "take-over-in:", "take-over-from:", "take-over-host:"
+// The keys of servicesByFeature for a route with take_over. Its stack or its host name follows.
+const takesOverIn, takesOverHost = "take-over-in:", "take-over-host:"
 
-func featuresOf(s *api.Service) (all []string) {
+func featuresOf(s *api.Service) []string {
+	all := claimKeys(s.Spec.GetPorts(), s.Spec.GetRoutes()...)
 	for _, r := range s.Spec.GetRoutes() {
 		if r.TakeOver != "" {
-			all = append(all, takesOverIn+s.Stack, takesOverFrom+r.TakeOver, takesOverHost+r.Host)
+			all = append(all, takesOverIn+s.Stack, takesOverHost+r.Host)
 		}
 	}
 	slices.Sort(all)

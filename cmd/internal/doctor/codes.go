@@ -27,6 +27,7 @@ const (
 	CodeServiceUnready // it lacks ready tasks, or a job's run has failed or can't proceed
 	CodeServiceFailing // it or its rollout has failed, but some tasks are ready
 	CodeServiceOnOneNode
+	CodeServiceConflict // another running stack has one of its ports or routes
 	CodeServiceWarning
 
 	CodeVolumeUnusable

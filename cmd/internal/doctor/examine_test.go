@@ -112,6 +112,9 @@ func TestDoctor(t *testing.T) {
 			failRelease(p, &api.ReleaseStep{State: api.StepFailed}, &api.ReleaseStep{})
 		},
 		"service shop/web: images differ": func(p *clusterStatus) { p.stacks[0].Services[0].Warning = "images differ" },
+		"service shop/web: service old/web also has port 8080": func(p *clusterStatus) {
+			p.stacks[0].Services[0].Conflicts = map[string]string{"old/web": "port 8080"}
+		},
 		"service shop/web: all of its 6 tasks run on node b": func(p *clusterStatus) {
 			p.stacks[0].Services[0].Want, p.stacks[0].Services[0].OnlyNode = 6, "b"
 		},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -59,6 +60,13 @@ func (p *clusterStatus) examineService(s *api.StackStatus, svc *api.ServiceStatu
 			f.Severity = Transient
 		}
 		add(f.causedBy(p.outageCause(svc, tasks)))
+	}
+	for _, other := range slices.Sorted(maps.Keys(svc.Conflicts)) {
+		problem := fmt.Sprintf("service %s also has %s, so clients may reach the wrong one",
+			other, svc.Conflicts[other])
+		advice := fmt.Sprintf("unless %s gives it up, deploy %s without it, or run `orch stack stop %[2]s`",
+			other, s.Stack)
+		add(service.finding(CodeServiceConflict, problem, advice).withLink(service).criticalIf(true))
 	}
 	if svc.OnlyNode != "" {
 		problem := fmt.Sprintf("all of its %d tasks run on node %s, although other nodes could take some",

@@ -10,78 +10,110 @@ import (
 	"orch/engine/state"
 )
 
-// elsewhere refuses ports and routes that another stack has. A stopped stack has none.
-func elsewhere(v state.View, stack *api.StackSpec) error {
-	var problems []error
-	for _, other := range v.Services() {
-		if other.Stack == stack.Name || other.Removed || v.Stack(other.Stack).GetStopped() {
+// CheckClaims refuses the ports and routes that another stack has, or can get by itself. A stack has none while it is
+// stopped. A conflict that the stack runs with already is left to doctor, so that it can't block a rollback.
+func CheckClaims(v state.View, next *api.StackSpec, keepStopped bool) error {
+	claiming := slices.DeleteFunc(slices.Clone(next.Services), func(s *api.ServiceSpec) bool {
+		return len(s.Routes) == 0 && !slices.ContainsFunc(s.Ports, func(p *api.PortSpec) bool { return p.Publish > 0 })
+	})
+	isStopped := v.Stack(next.Name).GetStopped()
+	if len(claiming) == 0 || isStopped && keepStopped {
+		return nil
+	}
+	c := &claimCheck{next: next, seen: map[[3]string]bool{}}
+	if !isStopped {
+		c.running = specsOf(v, next.Name)
+	}
+	for _, other := range v.Stacks() {
+		if other.Name == next.Name || other.Stopped {
 			continue
 		}
-		for _, svc := range stack.Services {
-			problems = append(problems, portClashes(svc, other)...)
-			problems = append(problems, routeClashes(v, stack, svc, other)...)
+		present := specsOf(v, other.Name)
+		for i, theirs := range v.PossibleSpecs(other.Name) {
+			for _, svc := range claiming {
+				c.conflicts(svc, other.Name, theirs, i < len(present))
+				if i < len(present) {
+					c.redirects(svc, other.Name, theirs, present)
+				}
+			}
 		}
 	}
-	if len(problems) > 0 {
-		return refusal(Invalid, errors.Join(problems...))
+	if len(c.problems) > 0 {
+		return refusal(Invalid, errors.Join(c.problems...))
 	}
 	return nil
 }
 
-// portClashes returns an error for each port that a service of another stack has already.
-func portClashes(svc *api.ServiceSpec, other *api.Service) (problems []error) {
-	for _, theirs := range other.Spec.Ports {
-		for _, ours := range svc.Ports {
-			if samePort(ours, theirs) {
-				problems = append(problems, spec.Problem{Origin: ours.Origin, Text: fmt.Sprintf(
-					"service %q publishes port %d, which service %q of stack %q already publishes: choose another "+
-						"port, for example with a playbook param",
-					svc.Name, ours.Publish, other.Name, other.Stack)})
-			}
+// specsOf returns the specs that the services of a stack have now.
+func specsOf(v state.View, stack string) (all []*api.ServiceSpec) {
+	for _, svc := range v.ServicesOf(stack) {
+		if !svc.Removed {
+			all = append(all, svc.Spec)
 		}
 	}
-	return problems
+	return all
 }
 
-// routeClashes returns an error for each route that a service of another stack has already, unless one of the two takes
-// over from the other.
-func routeClashes(v state.View, stack *api.StackSpec, svc *api.ServiceSpec, other *api.Service) (problems []error) {
-	for _, theirs := range other.Spec.Routes {
+// claimCheck compares the next services of a stack with other stacks.
+type claimCheck struct {
+	next     *api.StackSpec
+	running  []*api.ServiceSpec // of the same stack
+	seen     map[[3]string]bool // a service, another stack, and what they conflict over
+	problems []error
+}
+
+func (c *claimCheck) add(origin, format string, args ...any) {
+	c.problems = append(c.problems, spec.Problem{Origin: origin, Text: fmt.Sprintf(format, args...)})
+}
+
+// conflicts reports the new conflicts of a service with a present or possible service of another stack.
+func (c *claimCheck) conflicts(svc *api.ServiceSpec, stack string, other *api.ServiceSpec, isPresent bool) {
+	for _, x := range spec.Conflicts(c.next.Name, svc, stack, other) {
+		key := [3]string{svc.Name, stack, x.What}
+		isSame := func(old spec.Conflict) bool { return old.What == x.What }
+		if c.seen[key] || slices.ContainsFunc(c.running, func(old *api.ServiceSpec) bool {
+			return slices.ContainsFunc(spec.Conflicts(c.next.Name, old, stack, other), isSame)
+		}) {
+			continue
+		}
+		c.seen[key] = true
+		ours, theirs, way := "publishes", "already publishes", "choose another port, for example with a playbook param"
+		if x.Route != nil {
+			ours, theirs = "has a route for", "already serves"
+			way = fmt.Sprintf("to move it without a gap, add take_over = %q to route()", stack)
+		}
+		if named := x.Route.GetTakeOver(); named != "" {
+			way = fmt.Sprintf("take_over names stack %q; correct it, or remove the route from stack %q first",
+				named, stack)
+		}
+		if !isPresent {
+			theirs = "reserves until a release without it has succeeded"
+		}
+		c.add(x.Origin, "service %q %s %s, which service %q of stack %q %s: %s",
+			svc.Name, ours, x.What, other.Name, stack, theirs, way)
+	}
+}
+
+// redirects reports the redirects that would be lost in a hand-over between a service and one of another stack, which
+// has the services all.
+func (c *claimCheck) redirects(svc *api.ServiceSpec, stack string, other *api.ServiceSpec, all []*api.ServiceSpec) {
+	for _, theirs := range other.Routes {
 		for _, ours := range svc.Routes {
-			clash := spec.RouteClash(ours, theirs)
-			add := func(format string, args ...any) {
-				problems = append(problems, spec.Problem{Origin: ours.Origin, Text: fmt.Sprintf(format, args...)})
-			}
-			switch {
-			case clash == "":
-			case !spec.HandsOver(stack.Name, ours, other.Stack, theirs):
-				way := fmt.Sprintf("to move it without a gap, add take_over = %q to route()", other.Stack)
-				if ours.TakeOver != "" {
-					way = fmt.Sprintf("take_over names stack %q; correct it, or remove the route from stack %q first",
-						ours.TakeOver, other.Stack)
-				}
-				add("service %q has a route for %s, which service %q of stack %q already serves: %s",
-					svc.Name, clash, other.Name, other.Stack, way)
-			case ours.TakeOver == other.Stack:
-				if name := orphaned(theirs, ours, stack.Services); name != "" {
-					add("service %q takes over %s, to which stack %q redirects %s: add %[4]q to redirect_from, or "+
-						"remove it from stack %[3]q first", svc.Name, clash, other.Stack, name)
+			switch clash := spec.RouteClash(ours, theirs); {
+			case clash == "" || !spec.HandsOver(c.next.Name, ours, stack, theirs):
+			case ours.TakeOver == stack:
+				if name := orphaned(theirs, ours, c.next.Services); name != "" {
+					c.add(ours.Origin, "service %q takes over %s, to which stack %q redirects %s: add %[4]q to "+
+						"redirect_from, or remove it from stack %[3]q first", svc.Name, clash, stack, name)
 				}
 			default:
-				var services []*api.ServiceSpec
-				for _, s := range v.ServicesOf(other.Stack) {
-					if !s.Removed {
-						services = append(services, s.Spec)
-					}
-				}
-				if name := orphaned(ours, theirs, services); name != "" {
-					add("service %q redirects %s to %s, which stack %q takes over: add %[2]q to redirect_from there",
-						svc.Name, name, clash, other.Stack)
+				if name := orphaned(ours, theirs, all); name != "" {
+					c.add(ours.Origin, "service %q redirects %s to %s, which stack %q takes over: add %[2]q to "+
+						"redirect_from there", svc.Name, name, clash, stack)
 				}
 			}
 		}
 	}
-	return problems
 }
 
 // orphaned returns a host name that nobody would serve once a route is taken over by one of another stack, which has
@@ -97,11 +129,4 @@ func orphaned(given, taker *api.RouteSpec, services []*api.ServiceSpec) string {
 		}
 	}
 	return ""
-}
-
-// samePort reports whether two ports can't both be published on a node.
-func samePort(a, b *api.PortSpec) bool {
-	return a.Publish > 0 && a.Publish == b.Publish &&
-		(a.Protocol == api.ProtocolUDP) == (b.Protocol == api.ProtocolUDP) &&
-		(a.HostIp == "" || b.HostIp == "" || a.HostIp == b.HostIp)
 }

@@ -38,7 +38,7 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 			return nil, err
 		}
 	}
-	if err := elsewhere(v, stack); err != nil {
+	if err := CheckClaims(v, stack, d.KeepStopped); err != nil {
 		return nil, err
 	}
 	if err := d.checkData(v); err != nil {

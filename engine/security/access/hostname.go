@@ -62,13 +62,9 @@ func claimsOf(v state.View, st *api.Stack) (all []claim) {
 	if st == nil || st.Removed {
 		return nil
 	}
-	for _, svc := range v.ServicesOf(st.Name) {
-		if !svc.Removed {
-			all = append(all, claimsIn(st.Name, svc.Spec)...)
-		}
-	}
+	all = claimsIn(st.Name, v.PossibleSpecs(st.Name)...)
 	for _, r := range v.Releases(st.Name) {
-		if r.Outcome == "" || r.Number == st.Release || r.Number == st.StableRelease {
+		if r.Number == st.Release || r.Number == st.StableRelease {
 			all = append(all, claimsIn(st.Name, r.Spec.GetServices()...)...)
 		}
 	}
@@ -83,12 +79,6 @@ func newClaims(v state.View, next *api.StackSpec) []claim {
 	}
 	had := claimsOf(v, v.Stack(next.Name))
 	return slices.DeleteFunc(all, func(c claim) bool { return slices.ContainsFunc(had, c.repeats) })
-}
-
-// AddsRoutes reports whether a command gives a stack requests that it doesn't have yet. MayPropose only holds for such
-// commands if they are checked and committed one at a time.
-func AddsRoutes(v state.View, c *api.Command) bool {
-	return len(newClaims(v, c.GetPutRelease().GetRelease().GetSpec())) > 0
 }
 
 // MayRoute returns an error if a stack's next release takes requests of a stack that the operator may not change, and
@@ -187,28 +177,4 @@ func losersTo(c claim, claims []claim) (losers []claim) {
 		}
 	}
 	return losers
-}
-
-// mayStart returns an error if a stopped stack would take requests back from a stack that has got them meanwhile, and
-// that the operator may not change.
-func mayStart(v state.View, id ca.Identity, stack string) error {
-	if !v.Stack(stack).GetStopped() || MayChange(v, id, "") == nil {
-		return nil
-	}
-	own := claimsOf(v, v.Stack(stack))
-	for _, svc := range v.Services() {
-		if svc.Removed || v.Stack(svc.Stack).GetStopped() || MayChange(v, id, svc.Stack) == nil {
-			continue
-		}
-		for _, theirs := range svc.Spec.GetRoutes() {
-			for _, c := range own {
-				clash := spec.RouteClash(c.route, theirs)
-				if clash != "" && !spec.HandsOver(stack, c.route, svc.Stack, theirs) {
-					return refuse(connect.CodePermissionDenied, "", "operator %q may not start stack %q, as stack %q "+
-						"serves %s now: deploy it without that route", id.ID, stack, svc.Stack, clash)
-				}
-			}
-		}
-	}
-	return nil
 }

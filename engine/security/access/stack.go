@@ -85,9 +85,6 @@ func MayPropose(v state.View, id ca.Identity, c *api.Command) error {
 		stack = k.PutImage.GetStack()
 	case *api.Command_SetStack:
 		stack = k.SetStack.Name
-		if k.SetStack.Action == api.StackStart {
-			return cmp.Or(MayChange(v, id, stack), mayStart(v, id, stack))
-		}
 	case *api.Command_PutSecret:
 		stack = k.PutSecret.Stack
 	case *api.Command_SignalRollout:

@@ -18,6 +18,8 @@ import (
 type Usage struct {
 	Stacks []*api.StackSpec // including those that are stopped
 	Nodes  int              // of the cluster, each of which may run a task of a global service
+	// Possible has, by stack, the specs that queued releases and automatic rollbacks can give its services.
+	Possible map[string][]*api.ServiceSpec
 }
 
 // CheckLimits returns the limits of an allowance that a stack's next specification exceeds, joined, or nil. A holder
@@ -87,13 +89,13 @@ func checkMemory(a *api.Allowance, u Usage, old, next *api.StackSpec, add func(o
 			}
 		}
 	}
-	own, others := memory(next, u.Nodes), 0.0
+	own, others := memory(next.Services, u.Nodes), 0.0
 	for _, s := range u.Stacks {
 		if s != old {
-			others += memory(s, u.Nodes)
+			others += memory(slices.Concat(s.Services, u.Possible[s.Name]), u.Nodes)
 		}
 	}
-	if own+others > float64(a.Memory) && own > memory(old, u.Nodes) {
+	if own+others > float64(a.Memory) && own > memory(old.GetServices(), u.Nodes) {
 		size := func(bytes float64) string { return bytesize.Format(uint64(min(bytes, 1<<63))) }
 		add("", "the stack's tasks may use %s of memory and the other stacks %s, and the limit for all is %s: lower "+
 			"memory_limit or replicas, or %s", size(own), size(others), size(float64(a.Memory)),
@@ -101,9 +103,11 @@ func checkMemory(a *api.Allowance, u Usage, old, next *api.StackSpec, add func(o
 	}
 }
 
-// memory returns the sum of the memory limits of a stack's tasks, in bytes. A float can't overflow.
-func memory(s *api.StackSpec, nodes int) (sum float64) {
-	for _, svc := range s.GetServices() {
+// memory returns the sum of the memory limits of a stack's tasks, in bytes. A float can't overflow. If a service has
+// several specs, the largest one counts.
+func memory(services []*api.ServiceSpec, nodes int) (sum float64) {
+	largest := map[string]float64{}
+	for _, svc := range services {
 		each := float64(max(0, svc.Task.GetResources().GetMemoryLimit()))
 		for _, side := range svc.Task.GetSidecars() {
 			each += float64(max(0, side.Task.GetResources().GetMemoryLimit()))
@@ -117,7 +121,9 @@ func memory(s *api.StackSpec, nodes int) (sum float64) {
 		default:
 			tasks = int(spec.MaxReplicas(svc))
 		}
-		sum += each * float64(tasks)
+		more := max(0, each*float64(tasks)-largest[svc.Name])
+		largest[svc.Name] += more
+		sum += more
 	}
 	return sum
 }

@@ -1,0 +1,68 @@
+package clusterapi
+
+import (
+	"context"
+	"fmt"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
+	"orch/engine/state"
+)
+
+// isClaiming reports whether a command can add to the View.PossibleSpecs of the running stacks. No other command and no
+// loop can, so the rules between stacks hold if these are checked and committed one at a time.
+func isClaiming(c *api.Command) bool {
+	return c.GetPutRelease() != nil || c.GetSetStack().GetAction() == api.StackStart ||
+		c.GetSignalRollout().GetSignal() == api.SignalRetry
+}
+
+// checkClaims returns an error if a command would take a port or a route of another stack, or exceed the caller's
+// limits. A release has passed these checks as a draft, but other stacks may have changed since.
+func (s *Server) checkClaims(ctx context.Context, v state.View, c *api.Command) error {
+	switch {
+	case !isClaiming(c):
+		return nil
+	case c.GetSetStack() != nil:
+		return checkStart(ctx, v, c.GetSetStack().Name)
+	case c.GetSignalRollout() != nil:
+		return s.checkRetry(ctx, v, c)
+	}
+	put := c.GetPutRelease()
+	if err := recheckLimits(ctx, v, put.Release.Spec); err != nil {
+		return err
+	}
+	return s.draftError(draft.CheckClaims(v, put.Release.Spec, put.KeepStopped))
+}
+
+func checkStart(ctx context.Context, v state.View, stack string) error {
+	if !v.Stack(stack).GetStopped() {
+		return nil
+	}
+	err := draft.CheckClaims(v, &api.StackSpec{Name: stack, Services: v.PossibleSpecs(stack)}, false)
+	if err == nil {
+		return nil
+	}
+	code := connect.CodeFailedPrecondition
+	if holderOf(ctx, v) != "" {
+		code = connect.CodePermissionDenied
+	}
+	return connect.NewError(code, fmt.Errorf("cannot start stack %q:\n%w\n"+
+		"`orch deploy` with the changed playbook starts it; to start it unchanged, the other stack has to stop first",
+		stack, err))
+}
+
+// checkRetry checks the release that a retry reopens like a new one.
+func (s *Server) checkRetry(ctx context.Context, v state.View, c *api.Command) error {
+	svc := v.Service(c.GetSignalRollout().ServiceId)
+	ro := v.Rollout(svc.GetRolloutId())
+	r := v.Release(svc.GetStack(), ro.GetRelease())
+	if r == nil || r.Number != v.Stack(r.Stack).GetRelease() {
+		return nil // Apply refuses it
+	}
+	if _, err := s.admit(ctx, v, r.Spec); err != nil {
+		return err
+	}
+	return s.draftError(draft.CheckClaims(v, r.Spec, true))
+}

@@ -1,0 +1,45 @@
+package spec
+
+import (
+	"fmt"
+
+	"orch/engine/api"
+)
+
+// Conflict is a published port or a route that a service can't have beside a service of another stack.
+type Conflict struct {
+	What   string         // "port 80", "port 53/udp", or a host name and path
+	Origin string         // of the port or the route
+	Route  *api.RouteSpec // nil for a port
+}
+
+// Conflicts returns what the service a of stack x can't have beside the service b of stack y. Either may be nil.
+func Conflicts(x string, a *api.ServiceSpec, y string, b *api.ServiceSpec) (all []Conflict) {
+	for _, ours := range a.GetPorts() {
+		for _, theirs := range b.GetPorts() {
+			if !samePort(ours, theirs) {
+				continue
+			}
+			what := fmt.Sprintf("port %d", ours.Publish)
+			if ours.Protocol == api.ProtocolUDP {
+				what += "/udp"
+			}
+			all = append(all, Conflict{What: what, Origin: ours.Origin})
+		}
+	}
+	for _, ours := range a.GetRoutes() {
+		for _, theirs := range b.GetRoutes() {
+			if clash := RouteClash(ours, theirs); clash != "" && !HandsOver(x, ours, y, theirs) {
+				all = append(all, Conflict{What: clash, Origin: ours.Origin, Route: ours})
+			}
+		}
+	}
+	return all
+}
+
+// samePort reports whether two ports can't both be published on a node.
+func samePort(a, b *api.PortSpec) bool {
+	return a.Publish > 0 && a.Publish == b.Publish &&
+		(a.Protocol == api.ProtocolUDP) == (b.Protocol == api.ProtocolUDP) &&
+		(a.HostIp == "" || b.HostIp == "" || a.HostIp == b.HostIp)
+}
