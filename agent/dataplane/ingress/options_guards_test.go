@@ -34,12 +34,44 @@ func TestGuards(t *testing.T) {
 		name:  "other spellings of a protected path",
 		rules: []*api.Rule{{}, {Path: "/admin", Users: []string{ann}}},
 		check: func(t *testing.T, v *visitor) {
-			for _, target := range []string{"/admin/x/..%2f..%2fy", `/admin/x\..\..`, "/Admin", "/admin;x"} {
+			for _, target := range []string{"/admin/x/..%2f..%2fy", `/admin/x\..\..`} {
 				v.get(target, "400")
 			}
-			v.get("/%61dmin", "401")
+			for _, target := range []string{"/%61dmin", "/Admin", "/admin;x"} {
+				v.get(target, "401")
+				v.get(target, "200 task "+target, asAnn)
+			}
 			v.get("/a%2Fb;c", "200 task /a%2Fb;c")
 			v.get("/admin/a%2Fb;c", "200 task /admin/a%2Fb;c", asAnn)
+		},
+	}, option{
+		name: "both rules apply",
+		rules: []*api.Rule{{Users: []string{ann}, Headers: map[string]string{"X-A": "site", "X-B": "site"}}, {
+			Path: "/login", RateLimit: &api.RateLimit{Requests: 1, Burst: 4, Per: durationpb.New(time.Hour)},
+			MaxBody: 3, Headers: map[string]string{"X-A": "login"}, RequestHeaders: map[string]string{"X-User": ""},
+		}},
+		task: reportsForged,
+		check: func(t *testing.T, v *visitor) {
+			v.get("/login", "200")
+			v.get("/Login", "401")
+			p := v.get("/login;jsessionid=1", "200 []", asAnn, "X-User: forged")
+			p.hasHeader(t, "X-A", "login")
+			p.hasHeader(t, "X-B", "site")
+			v.expect(v.request("POST", "/Login", io.MultiReader(strings.NewReader("no length")), asAnn), "413")
+			v.get("/LOGIN", "429", asAnn)
+			v.get("/", "200", asAnn)
+		},
+	}, option{
+		name: "the stricter rule can't apply",
+		rules: []*api.Rule{
+			{}, {Path: "/other", MaxBody: 1}, {Path: "/sso", ForwardAuth: authBy("/")},
+			{Path: "/strip", MaxBody: 1, StripPath: true},
+		},
+		prepare: func(_ *testing.T, _ *Publisher, routes []*api.Route) { routes[1].Service = "s/other" },
+		check: func(t *testing.T, v *visitor) {
+			for _, target := range []string{"/Other", "/Sso", "/Strip"} {
+				v.get(target, "400")
+			}
 		},
 	}, option{
 		name:  "strip_path",

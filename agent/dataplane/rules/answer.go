@@ -40,6 +40,11 @@ func (r *Rule) Answer(q *Request) *Answer {
 
 // AnswerAllowed is Answer for a request from an address that the rule admits.
 func (r *Rule) AnswerAllowed(q *Request) *Answer {
+	for _, o := range r.stricter {
+		if answer := o.Answer(q); answer != nil {
+			return answer
+		}
+	}
 	switch {
 	case r.Redirect != "" && !(r.PlainOnly && q.Secure):
 		// 308 keeps the method, so that a POST stays one.

@@ -17,8 +17,9 @@ import (
 // server might drop the others, spell a rule's path.
 
 // isAmbiguous reports whether a task may read a path as one that r has no say over: one outside of r's path, or one of
-// a stricter rule. The rules are those of the request's host name; r is nil if none of them takes the path.
-func isAmbiguous(r *Rule, exact, wildcard []*Rule, target []byte) bool {
+// a stricter rule that isn't applied as well. It calls apply for the stricter rules whose path is only spelled in
+// another way. The rules are those of the request's host name; r is nil if none of them takes the path.
+func isAmbiguous(r *Rule, exact, wildcard []*Rule, target []byte, apply func(*Rule) bool) bool {
 	// The service of a forward_auth may decide by the path, too.
 	needsPath := r != nil && (r.path != "" || r.ForwardAuth != nil)
 	if r != nil && !needsPath && len(exact)+len(wildcard) == 1 || string(target) == "*" {
@@ -29,7 +30,7 @@ func isAmbiguous(r *Rule, exact, wildcard []*Rule, target []byte) bool {
 	if needsPath && climbs {
 		return true
 	}
-	if r != nil && r.StripPath && r.path != "" && isStrippedAmbiguous(r, exact, wildcard, path) {
+	if r != nil && r.StripPath && r.path != "" && isStrippedAmbiguous(r, exact, wildcard, path, apply) {
 		return true
 	}
 	isLoose := climbs || mayHaveHost(path)
@@ -39,7 +40,8 @@ func isAmbiguous(r *Rule, exact, wildcard []*Rule, target []byte) bool {
 			if len(o.path) < shortest {
 				break
 			}
-			if o != r && o.hasGuards() && mayStartWith(path, o.segments, o.Prefix, isLoose) && o.isStricterThan(r) {
+			if o != r && o.hasGuards() && mayStartWith(path, o.segments, o.Prefix, isLoose) && o.isStricterThan(r) &&
+				(isLoose || !apply(o)) {
 				return true
 			}
 			if o.path == "" || !isLoose && o.isSpelledBy(path) {
@@ -54,7 +56,7 @@ func isAmbiguous(r *Rule, exact, wildcard []*Rule, target []byte) bool {
 }
 
 // isStrippedAmbiguous is isAmbiguous for what remains of a path after r has removed its own.
-func isStrippedAmbiguous(r *Rule, exact, wildcard []*Rule, path []byte) bool {
+func isStrippedAmbiguous(r *Rule, exact, wildcard []*Rule, path []byte, apply func(*Rule) bool) bool {
 	rest, ok := bytes.CutPrefix(path, []byte(r.path))
 	if !ok {
 		return false // Strip refuses it
@@ -69,7 +71,7 @@ func isStrippedAmbiguous(r *Rule, exact, wildcard []*Rule, path []byte) bool {
 			n, below := len(r.path), o.segments[min(len(r.segments), len(o.segments)):]
 			isBelow := len(o.path) > n && o.path[n] == '/' && o.path[:n] == r.path
 			if (isBelow || addsSlash && o != r && o.path == r.path) && o.hasGuards() &&
-				mayStartWith(rest, below, o.Prefix, isLoose) && o.isStricterThan(r) {
+				mayStartWith(rest, below, o.Prefix, isLoose) && o.isStricterThan(r) && (isLoose || !apply(o)) {
 				return true
 			}
 		}

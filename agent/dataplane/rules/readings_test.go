@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -95,7 +96,11 @@ func TestNoReadingGetsPastAGuard(t *testing.T) {
 				all = append(all, rule)
 			}
 		}
-		table := tableOf(all)
+		var routes []*api.Route
+		for _, rule := range all {
+			routes = append(routes, &api.Route{Rule: rule, Service: []string{"a", "b"}[r.IntN(2)]})
+		}
+		table := New(routes)
 		for range 40 {
 			sent := somePath(r)
 			chosen, ambiguous := table.Choose([]byte("a.test"), []byte(sent))
@@ -125,7 +130,8 @@ func TestNoReadingGetsPastAGuard(t *testing.T) {
 						!(o.Prefix && strings.HasPrefix(read, o.Path)) {
 						continue
 					}
-					if isGuarded[o] {
+					isApplied := func(s *Rule) bool { return s.Rule == o && s.Service == chosen.Service }
+					if isGuarded[o] && (chosen == nil || !slices.ContainsFunc(chosen.stricter, isApplied)) {
 						t.Fatalf("case %d: %s may be read as %s, which %v guards; rules: %v", n, sent, read, o, all)
 					}
 					break

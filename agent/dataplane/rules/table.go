@@ -27,6 +27,7 @@ type Rule struct {
 	Index   int    // in the list that the table was made of
 	Name    string // see NameOf
 	Service string // id
+	MaxBody int64  // the lowest limit, including the stricter rules; 0: none
 
 	path     string   // without a slash at the end
 	segments [][]byte // of path
@@ -38,6 +39,7 @@ type Rule struct {
 	requests, responses Fields
 
 	maintenance *maintenance // nil: off
+	stricter    []*Rule      // that a request has to pass, too; see with
 }
 
 // New returns the table of the rules of these routes.
@@ -47,7 +49,7 @@ func New(all []*api.Route) *Table {
 		spec := route.Rule
 		r := &Rule{
 			Rule: spec, Index: i, Name: NameOf(spec), Service: route.Service, path: strings.TrimSuffix(spec.Path, "/"),
-			allow:    ParseNetworks(spec.Allow),
+			allow: ParseNetworks(spec.Allow), MaxBody: spec.MaxBody,
 			requests: fields(requestHeaders(spec), true), responses: fields(spec.Headers, false),
 		}
 		r.segments = segmentsOf(r.path)
@@ -90,7 +92,14 @@ func (t *Table) Choose(host, target []byte) (r *Rule, ambiguous bool) {
 			r = nil
 		}
 	}
-	return r, isAmbiguous(r, exact, wildcard, target)
+	ambiguous = isAmbiguous(r, exact, wildcard, target, func(stricter *Rule) bool {
+		can := r.canApply(stricter)
+		if can {
+			r = r.with(stricter)
+		}
+		return can
+	})
+	return r, ambiguous
 }
 
 // Passthrough returns the rule by which tasks terminate the TLS connections for a host name, or nil.
