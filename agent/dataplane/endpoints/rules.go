@@ -32,6 +32,7 @@ func (t *table) ruled(byService map[string][]*api.Endpoint, node string, local m
 			}
 		}
 	}
+	separateCookies(all)
 	return all
 }
 
