@@ -18,9 +18,11 @@ type negotiation struct {
 	cached   string   // the value of If-None-Match
 }
 
-// negotiate reads a request as the client has sent it. possible is false if its response can't be compressed anyway.
+// negotiate reads a request as the client has sent it, and restores its entity tags. possible is false if its response
+// can't be compressed anyway.
 func negotiate(c *api.Compression, request fieldSet, possible bool) *negotiation {
 	n := &negotiation{Compression: c, cached: joined(request, "If-None-Match")}
+	restoreTags(request)
 	if possible && !hasElement(request, "Cache-Control", "no-transform") {
 		n.accepted = acceptedEncodings(c.Encodings, joined(request, "Accept-Encoding"))
 	}
@@ -107,11 +109,7 @@ func (n *negotiation) isCompressible(response fieldSet) bool {
 func (n *negotiation) apply(status int, response fieldSet) *encoder {
 	if status == http.StatusNotModified {
 		// A cache updates its copy with these fields, so they must be those that it got (RFC 9110, section 15.4.5).
-		tag := joined(response, "Etag")
-		compressed := tag != "" && strings.Contains(n.cached, "W/"+tag)
-		if compressed {
-			weaken(response)
-		}
+		compressed := retagAsCached(response, n.cached)
 		if compressed || len(response.Values("Vary")) > 0 {
 			vary(response)
 		}
@@ -135,7 +133,7 @@ func (n *negotiation) apply(status int, response fieldSet) *encoder {
 		response.Del("Content-Length")
 		response.Del("Accept-Ranges")
 		response.Add("Content-Encoding", e.encoding)
-		weaken(response)
+		retag(response)
 	}
 	return e
 }
@@ -144,13 +142,5 @@ func (n *negotiation) apply(status int, response fieldSet) *encoder {
 func vary(response fieldSet) {
 	if !hasElement(response, "Vary", "Accept-Encoding") && !hasElement(response, "Vary", "*") {
 		response.Add("Vary", "Accept-Encoding")
-	}
-}
-
-// weaken makes a response's entity tag weak: a strong one promises the same bytes (RFC 9110, section 8.8.1).
-func weaken(response fieldSet) {
-	if tag := joined(response, "Etag"); tag != "" && !strings.HasPrefix(tag, "W/") {
-		response.Del("Etag")
-		response.Add("Etag", "W/"+tag)
 	}
 }

@@ -130,19 +130,19 @@ func TestCompression(t *testing.T) {
 		_ = http.NewResponseController(w).Flush()
 		_, _ = w.Write(page[:size])
 	}
-	const plain, varied, gzipped = `|"1"|bytes|`, `|"1"|bytes|Accept-Encoding`, `gzip|W/"1"||Accept-Encoding`
+	const plain, varied, gzipped = `|"1"|bytes|`, `|"1"|bytes|Accept-Encoding`, `gzip|W/"1-orch"||Accept-Encoding`
 	compressingSite(t, serve, func(t *testing.T, get func(string, string, ...string) *http.Response) {
 		for _, row := range []struct {
 			method, path, accept, want string
 			fields                     []string
 		}{
 			{"GET", "/", "gzip", gzipped, nil},
-			{"GET", "/", "gzip, zstd", `zstd|W/"1"||Accept-Encoding`, nil},
+			{"GET", "/", "gzip, zstd", `zstd|W/"1-orch"||Accept-Encoding`, nil},
 			{"GET", "/?size=400000", "gzip", gzipped, nil},
-			{"GET", "/chunked?size=400000", "zstd", `zstd|W/"1"||Accept-Encoding`, nil},
-			{"GET", "/chunked?size=0", "zstd", `zstd|W/"1"||Accept-Encoding`, nil},
+			{"GET", "/chunked?size=400000", "zstd", `zstd|W/"1-orch"||Accept-Encoding`, nil},
+			{"GET", "/chunked?size=0", "zstd", `zstd|W/"1-orch"||Accept-Encoding`, nil},
 			{"GET", "/chunked?size=0", "gzip", gzipped, nil},
-			{"POST", "/?status=404&Vary=accept-encoding", "gzip", `gzip|W/"1"||accept-encoding`, nil},
+			{"POST", "/?status=404&Vary=accept-encoding", "gzip", `gzip|W/"1-orch"||accept-encoding`, nil},
 			{"GET", `/?Vary=Cookie&Etag=W/"2"`, "gzip", `gzip|W/"2"||Cookie,Accept-Encoding`, nil},
 			{"GET", "/", "br", varied, nil},
 			{"GET", "/", "gzip", varied, []string{"Cache-Control", "no-transform"}},
