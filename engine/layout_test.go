@@ -127,7 +127,7 @@ var may = map[string][]string{
 	},
 	"engine/security/grants": {
 		"engine/api", "engine/spec", "engine/state", "engine/security/confine", "engine/security/seal",
-		"internal/spelling",
+		"engine/security/registry", "internal/spelling",
 	},
 	"engine/security/registry": {
 		"engine/api", "engine/spec", "engine/state", "engine/security/access", "engine/security/ca",
@@ -225,6 +225,7 @@ var may = map[string][]string{
 	"engine/clusterapi/draft": {
 		"engine/volume/volumesnapshot",
 		"engine/security/ca", "engine/security/registry", "engine/security/access",
+		"engine/security/confine", "engine/security/grants",
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/simulate",
 		"engine/security/seal", "engine/security/sops", "engine/volume/place", "internal/spelling",
 	},

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
 	"orch/engine/security/audit"
+	"orch/engine/security/confine"
 	"orch/engine/security/grants"
 	"orch/engine/state"
 	"orch/internal/spelling"
@@ -28,6 +30,11 @@ func (s *Server) ChangeAllowance(
 	if !v.Cluster().GetGrantsRecorded() {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(
 			"grants and limits can't be changed until all engines are upgraded: `orch upgrade` upgrades them"))
+	}
+	isRegistry := func(grant string) bool { return strings.HasPrefix(grant, confine.Registry) }
+	if !v.Cluster().GetRegistriesRecorded() && slices.ContainsFunc(r.Msg.Revoke, isRegistry) { // it would come back
+		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(
+			"grants for registries can't be revoked until all engines are upgraded: `orch upgrade` upgrades them"))
 	}
 	detail := grants.Describe(r.Msg)
 	if detail == "" {

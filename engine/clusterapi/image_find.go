@@ -11,6 +11,7 @@ import (
 	"orch/engine/security/access"
 	"orch/engine/security/ca"
 	"orch/engine/security/confine"
+	"orch/engine/security/grants"
 )
 
 // FindImages says which platforms a stack's builds need, and which images the stack has for their sources.
@@ -21,7 +22,7 @@ func (s *Server) FindImages(
 	// to the release, which may keep the present replica counts.
 	v, stack := s.Store.View(), r.Msg.GetSpec()
 	if c := confinementOf(ctx, v); c != nil && access.MayChange(v, ca.From(ctx), stack.GetName()) == nil {
-		if why := confine.Refuse(c.holder, c.grants, confine.Reaches(stack)); why != nil {
+		if why := confine.Refuse(c.holder, c.grants, grants.Reaches(v, stack)); why != nil {
 			return nil, c.refuse(fmt.Sprintf("deploy stack %q like this", stack.GetName()), why)
 		}
 	}

@@ -72,7 +72,7 @@ func (m *Member) CreateCluster(ctx context.Context) error {
 		}
 		_, err = m.Store.Propose(ctx, &api.Command{Time: now, Kind: &api.Command_PutCluster{PutCluster: &api.Cluster{
 			Id: own.ClusterId, Name: own.ClusterName, Version: state.CommandSet, CreatedAt: now, Trust: trust,
-			VolumesRecorded: true, GrantsRecorded: true,
+			VolumesRecorded: true, GrantsRecorded: true, RegistriesRecorded: true,
 		}}})
 		if err != nil {
 			return err

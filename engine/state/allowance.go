@@ -13,6 +13,9 @@ import (
 // RecordsGrants is the command set since which operators who are limited to stacks have allowances.
 const RecordsGrants = 11
 
+// RecordsRegistries is the command set since which registries need grants.
+const RecordsRegistries = 12
+
 // The prefixes of holders. An operator's name usually needs none.
 const (
 	GroupHolder = "group:" // followed by the pattern of a role of the login
@@ -106,7 +109,7 @@ func (w *writer) putAllowances(m *api.PutAllowances) error {
 	switch {
 	case w.Cluster() == nil:
 		return refuse(NotFound, "there is no cluster yet")
-	case m.GetRecorded() && w.Cluster().GrantsRecorded:
+	case m.GetRecorded() && w.Cluster().GrantsRecorded, m.GetRegistriesRecorded() && w.Cluster().RegistriesRecorded:
 		return refuse(Stale, "the grants of the upgrade have been recorded already")
 	}
 	for _, a := range m.GetAllowances() {
@@ -127,6 +130,11 @@ func (w *writer) putAllowances(m *api.PutAllowances) error {
 	}
 	if m.GetRecorded() {
 		w.recordGrants()
+	}
+	if m.GetRegistriesRecorded() {
+		c := proto.CloneOf(w.Cluster())
+		c.RegistriesRecorded = true
+		w.put(clusterTable, c)
 	}
 	return nil
 }

@@ -43,8 +43,8 @@ func TestGrantsAreInherited(t *testing.T) {
 		}
 		with := func(bind string) []string {
 			return []string{
-				bind, "cap:NET_ADMIN", "process", "secret:token", "url:http://prometheus.example.test:9090",
-				"url:https://chat.example.test",
+				bind, "cap:NET_ADMIN", "process", "registry:example.com", "secret:token",
+				"url:http://prometheus.example.test:9090", "url:https://chat.example.test",
 			}
 		}
 		require.Equal(t, map[string][]string{
@@ -54,7 +54,7 @@ func TestGrantsAreInherited(t *testing.T) {
 		f.deploysOnlyWhatItUsed(t)
 
 		out, _ := f.orch(t, "none", "doctor") // it has no node that is up
-		require.Contains(t, out, "Note: ci inherited 6 grants in the upgrade")
+		require.Contains(t, out, "Note: ci inherited 7 grants in the upgrade")
 		require.Contains(t, out, "process (root on the nodes")
 		require.Contains(t, out, "To confirm: orch operator allow 'group:dev-*' bind:/srv/dev cap:NET_ADMIN")
 		out, err = f.orch(t, "none", "operator", "disallow", "group:dev-*", "process")

@@ -2,11 +2,14 @@ package draft
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"orch/engine/api"
 	"orch/engine/security/access"
 	"orch/engine/security/ca"
+	"orch/engine/security/confine"
+	"orch/engine/security/grants"
 	"orch/engine/security/registry"
 	"orch/engine/state"
 )
@@ -21,6 +24,17 @@ func (d *Draft) admit(ctx context.Context, v state.View) error {
 		return nil
 	}
 	return access.MayRoute(v, by, d.Release.Spec)
+}
+
+// errUnknownRegistry is why no node is asked about a tag in a blind plan.
+var errUnknownRegistry = errors.New(
+	"no stack uses its registry yet, so it is only contacted for operators who may deploy this stack")
+
+// mayAskAbout reports whether the caller may have nodes contact a tag's registry. An image's name can be any address,
+// and a plan shows the response. Admit has checked the grants of callers who may deploy the stack.
+func mayAskAbout(ctx context.Context, v state.View, t *tag) bool {
+	host := confine.RegistryOf(t.services[0].Task)
+	return host == "" || registry.MayDeploy(v, ca.From(ctx), t.stack) || grants.IsKnownRegistry(v, t.stack, host)
 }
 
 // assume returns the value that a blind plan gives a secret with a source: old, its current one, or else a random one.

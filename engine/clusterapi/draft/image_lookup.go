@@ -47,6 +47,9 @@ func (b *Builder) lookUp(ctx context.Context, t *tag, nodes []*api.Node, before 
 
 // askAbout returns what nodes know about a tag. Only the first node asks the registry; the others do if it fails.
 func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, unmetered bool) []answer {
+	if !mayAskAbout(ctx, b.View(), t) {
+		return []answer{{err: errUnknownRegistry}}
+	}
 	login := b.loginFor(ctx, t)
 	var fit []*api.Node
 	for _, n := range login.prefer(nodes) {
@@ -118,6 +121,9 @@ func choose(t *tag, before string, answers []answer) (*api.ResolvedImage, error)
 	failure := fmt.Sprintf("cannot resolve image %s (%s)", t.image, problems(answers))
 	own := slices.IndexFunc(answers, func(a answer) bool { return a.image.GetDigest() != "" })
 	switch {
+	case len(answers) > 0 && errors.Is(answers[0].err, errUnknownRegistry):
+		out.Note = failure
+		return out, nil
 	case wasPinned:
 		out.Resolved, out.Note = before, failure+": the image of the previous release is kept"
 	case own >= 0:

@@ -51,12 +51,12 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"RateLimit":   {harmless: "requests per burst"},
 	"TaskSpec": {
 		examined: "runtime env networks mounts secrets configs cap_add devices gpus privileged sysctls ulimits " +
-			"security_opt log host_ports sidecars pid ipc dns",
+			"security_opt log host_ports sidecars pid ipc dns image pull build",
 		elsewhere: "resources images", // CheckLimits; the state only accepts images that the stack has a row for
 		// Users and groups only matter for what is mounted. extra_hosts only names addresses that the task can connect
 		// to anyway.
-		harmless: "image entrypoint command user workdir hostname health liveness stop_signal stop_grace drain init " +
-			"cap_drop shm_size read_only tty pull generation extra_hosts group_add dns_search stdin build",
+		harmless: "entrypoint command user workdir hostname health liveness stop_signal stop_grace drain init " +
+			"cap_drop shm_size read_only tty generation extra_hosts group_add dns_search stdin",
 	},
 	// Builds and the sources of secrets run on the operator's own machine.
 	"BuildSpec":     {harmless: "context dockerfile target args secrets platforms image command within"},

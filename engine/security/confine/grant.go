@@ -42,6 +42,7 @@ var Kinds = []Kind{
 	{"port", "PORT[-PORT][/udp]", "bind a port of a node, or publish a reserved one", parsePorts, coversPorts},
 	{"dns", "ADDRESS", "have nodes forward DNS queries to this server", parseAddress, nil},
 	{"url", "URL", "send probes, webhooks and forward_auth to this URL, or below it", parseURL, coversURL},
+	{"registry", "HOST[:PORT]", "have nodes pull images from this registry", parseRegistry, nil},
 	{"process", "", "run tasks as processes of a node", nil, nil},
 	{"privileged", "", "run privileged containers", nil, nil},
 	{"host-pid", "", "share a node's PID namespace", nil, nil},

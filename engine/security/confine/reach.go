@@ -20,6 +20,7 @@ func Reaches(s *api.StackSpec, reserved ...uint32) []*api.Reach {
 		f.service, f.origin = svc.Name, svc.Origin
 		f.ports(svc, reserved)
 		f.task(svc.Task)
+		f.images("", svc.Task)
 		f.labels("", svc.Labels)
 		f.aliases(svc)
 		f.outbound(svc)

@@ -123,3 +123,28 @@ func TestARefusalHasThePlaceAndACommandThatIsSafeToPaste(t *testing.T) {
 			"`orch operator allow 'group:a*' secret:s`")
 	require.NoError(t, confine.Refuse("ci", confine.Grants(confine.Reaches(s)), confine.Reaches(s)))
 }
+
+func TestAnImageNeedsAGrantForItsRegistry(t *testing.T) {
+	for _, image := range []string{
+		"nginx", "localhost:5000", "team/web:1", "index.docker.io/a/b", "GHCR.io/a/b", "eu.gcr.io/a/b",
+		"europe-west3-docker.pkg.dev/a/b", "shop.azurecr.io/a", "123456789012.dkr.ecr.eu-west-1.amazonaws.com/a",
+	} {
+		needs(t, task(`image: "`+image+`"`), "")
+	}
+	for _, host := range []string{
+		"127.0.0.1:5000", "localhost", "[::1]:5000", "Intranet", "a_b.test", "ghcr.io:8080", "ghcr.io.test",
+		"a.gcr.io.test", "123456789012.dkr.ecr.s3-us-west-2.amazonaws.com",
+	} {
+		image, want := `image: "`+host+`/a/b:1" `, "registry:"+strings.ToLower(host)
+		needs(t, task(image), want)
+		needs(t, task(`image: "`+host+`/a@sha256:`+strings.Repeat("0", 64)+`"`), want)
+		needs(t, task(`pull: "never" sidecars {task {`+image+`}}`), want)
+		needs(t, task(image+`pull: "never"`), "")
+		needs(t, task(image+`build {}`), "")
+	}
+	require.False(t, confine.Allows([]string{"registry:r.test"}, "registry:r.test:22"))
+	for _, host := range []string{"https://r.test", "r.test/team", "*.test", "u@r.test", "r.test:x"} {
+		_, err := confine.ParseGrant("registry:" + host)
+		require.ErrorContains(t, err, "give the host", host)
+	}
+}

@@ -210,3 +210,30 @@ func TestLoginsFromBeforeTheUpgradeKeepWorking(t *testing.T) {
 	c.operator("bob", `login: "2" stacks: "b" holder: "group:x"`)
 	require.Nil(t, c.View().Allowance("bob"))
 }
+
+func TestRegistriesInUseAreInherited(t *testing.T) {
+	c := newCluster(t, "version: 11 grants_recorded: true")
+	c.operator("a", `stacks: "a*"`)
+	c.do(`put_allowances {allowances {holder: "a" grants: ["gpu", "process"] inherited: "gpu" stacks: 9}}`)
+	deploy := func(stack, confinedTo, task string) {
+		c.do(`put_release {versions {key: "web" value: "1"}
+			release {stack: %q confined_to: %q spec {name: %[1]q services {name: "web" task {%[3]s}}}}}`,
+			stack, confinedTo, task)
+	}
+	deploy("a1", "a", `image: "own.test:5000/web" sidecars {task {image: "ghcr.io/a/b"}}`)
+	deploy("a2", "", `image: "nginx" privileged: true sidecars {task {image: "side.test/web"}}`)
+	deploy("a3", "a", `image: "unused.test/web" pull: "never"`)
+	deploy("b", "", `image: "other.test/web"`)
+	check := func() {
+		a := grants.Upgrade{}.Allowance(c.View(), "a")
+		require.Equal(t, []string{"gpu", "process", "registry:own.test:5000", "registry:side.test"}, a.Grants)
+		require.Equal(t, []string{"gpu", "registry:own.test:5000", "registry:side.test"}, a.Inherited)
+		require.EqualValues(t, 9, a.Stacks)
+		commands, _ := grants.Upgrade{}.Next(c.View(), time.Time{})
+		require.Empty(t, commands)
+	}
+	check()
+	c.upgrade()
+	deploy("a4", "", `image: "late.test/web"`)
+	check()
+}

@@ -18,7 +18,7 @@ import (
 	"orch/engine/state"
 )
 
-// Upgrade turns what stacks used before operators were confined into grants.
+// Upgrade turns what stacks used before it needed a grant into grants.
 type Upgrade struct {
 	Key seal.Key // opens the URLs of notify()
 }
@@ -26,10 +26,14 @@ type Upgrade struct {
 // Next returns the command that records the inherited grants of all holders, once all engines know it. It is a loop of
 // the leader.
 func (u Upgrade) Next(v state.View, _ time.Time) (commands []*api.Command, wake time.Time) {
-	if c := v.Cluster(); c.GetGrantsRecorded() || c.GetVersion() < state.RecordsGrants {
+	c := v.Cluster()
+	put := &api.PutAllowances{
+		Recorded:           !c.GetGrantsRecorded() && c.GetVersion() >= state.RecordsGrants,
+		RegistriesRecorded: !c.GetRegistriesRecorded() && c.GetVersion() >= state.RecordsRegistries,
+	}
+	if !put.Recorded && !put.RegistriesRecorded {
 		return nil, time.Time{}
 	}
-	put := &api.PutAllowances{Recorded: true}
 	for _, holder := range v.Holders() {
 		if a := u.Allowance(v, holder); len(a.GetInherited()) > 0 {
 			put.Allowances = append(put.Allowances, a)
@@ -41,14 +45,19 @@ func (u Upgrade) Next(v state.View, _ time.Time) (commands []*api.Command, wake 
 // Allowance returns the allowance that applies to a holder, or nil. Until the upgrade has recorded the inherited
 // grants, it adds them. So a holder can deploy what it uses already, and nothing by which it would inherit more.
 func (u Upgrade) Allowance(v state.View, holder string) *api.Allowance {
-	if v.Cluster().GetGrantsRecorded() {
+	c := v.Cluster()
+	if c.GetGrantsRecorded() && c.GetRegistriesRecorded() {
 		return v.Allowance(holder)
 	}
 	a := proto.CloneOf(cmp.Or(v.Allowance(holder), &api.Allowance{Holder: holder}))
 	patterns, _ := v.HolderStacks(holder)
 	var stacks, inherited []string
 	for _, st := range v.Stacks() {
-		if !st.Removed && Matches(patterns, st.Name) {
+		if st.Removed || !Matches(patterns, st.Name) {
+			continue
+		}
+		inherited = append(inherited, usedRegistries(v, st)...)
+		if !c.GetGrantsRecorded() {
 			stacks, inherited = append(stacks, st.Name), append(inherited, u.used(v, st, holder)...)
 		}
 	}
@@ -64,6 +73,7 @@ func Matches(patterns []string, stack string) bool {
 }
 
 // Reaches returns what a stack reaches in a cluster, whose routes and engines may have other ports than the usual ones.
+// It leaves out the registries for which an admin has given the stack a login.
 func Reaches(v state.View, s *api.StackSpec) []*api.Reach {
 	routes := v.RouteSettings()
 	reserved := []uint32{routes.GetHttpPort(), routes.GetHttpsPort()}
@@ -73,7 +83,10 @@ func Reaches(v state.View, s *api.StackSpec) []*api.Reach {
 			reserved = append(reserved, uint32(port), uint32(port)+1, uint32(port)+2)
 		}
 	}
-	return confine.Reaches(s, reserved...)
+	return slices.DeleteFunc(confine.Reaches(s, reserved...), func(r *api.Reach) bool {
+		host, isRegistry := strings.CutPrefix(r.Grant, confine.Registry)
+		return isRegistry && hasLogin(v, s.Name, host)
+	})
 }
 
 // used returns the narrowest grants for what a stack uses.

@@ -1,0 +1,95 @@
+package clusterapi_test
+
+import (
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+	"orch/engine/security/grants"
+)
+
+const privateImage = "r.test:5000/app:1"
+
+// pulling returns a stack with one service, whose image a registry has.
+func (d *desk) pulling(stack, image string) *api.StackSpec {
+	d.tags[image] = &api.ImageDigest{Digest: "sha256:1"}
+	svc := container("web")
+	svc.Task.Image, svc.Task.Pull = image, api.PullAlways
+	return stackOf(stack, svc)
+}
+
+func planRequest() *connect.Request[api.PlanRequest] {
+	return connect.NewRequest(&api.PlanRequest{Bundle: &api.Bundle{Hash: "s"}})
+}
+
+func TestATeamNeedsAGrantOrALoginForARegistry(t *testing.T) {
+	d := newConfinedDesk(t)
+	require.NoError(t, d.deploy(d.pulling("s", "ghcr.io/team/app:1")))
+	s, withJob := d.pulling("s", privateImage), d.pulling("s2", privateImage)
+	withJob.Services[0].Mode, withJob.Services[0].Job = api.ModeJob, &api.JobPolicy{OnDemand: true, Completions: 1}
+	build := func() error { return errorOf(d.FindImages(d.ci, connect.NewRequest(&api.FindImagesRequest{Spec: s}))) }
+	d.asked = nil
+	for name, err := range map[string]error{
+		"job":   d.deploy(withJob),
+		"run":   d.deploy(s),
+		"plan":  errorOf(d.Plan(d.ci, planRequest())),
+		"build": build(),
+		"update": errorOf(d.UpdateService(d.ci, connect.NewRequest(&api.UpdateServiceRequest{
+			Service: "s/web", Fields: []*api.FieldChange{{Path: "task.image", New: `"` + privateImage + `"`}},
+		}))),
+	} {
+		require.ErrorContains(t, err, "`orch operator allow ci registry:r.test:5000`", name)
+	}
+	require.Empty(t, d.asked)
+
+	d.login("r.test:5000", "s", "hunter2")
+	wantDenied(t, d.deploy(withJob), "the login is for another stack")
+	require.NoError(t, build())
+	require.NoError(t, errorOf(d.Plan(d.caller("viewer", api.RoleView), planRequest())))
+	require.Empty(t, d.asked)
+	require.NoError(t, d.deploy(s))
+
+	d.allow(&api.Allowance{Grants: []string{"registry:other.test"}})
+	require.NoError(t, d.deploy(d.pulling("s3", "other.test/app:1")))
+}
+
+func TestAnInheritedRegistryIsRevokedOnceItIsRecorded(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.allow(&api.Allowance{})
+	d.must(d.pulling("s", privateImage))
+	revoke := connect.NewRequest(&api.ChangeAllowanceRequest{Holder: "ci", Revoke: []string{"registry:r.test:5000"}})
+	require.NoError(t, d.deploy(d.pulling("s2", privateImage)))
+	require.ErrorContains(t, errorOf(d.ChangeAllowance(t.Context(), revoke)), "until all engines are upgraded")
+	commands, _ := grants.Upgrade{}.Next(d.View(), time.Time{})
+	d.commit(commands[0])
+	require.NoError(t, d.deploy(d.pulling("s3", privateImage)))
+	require.NoError(t, errorOf(d.ChangeAllowance(t.Context(), revoke)))
+	wantDenied(t, d.deploy(d.pulling("s", privateImage)))
+}
+
+func TestAViewersPlanOnlyContactsKnownRegistries(t *testing.T) {
+	d := newDesk(t)
+	viewer := d.caller("viewer", api.RoleView)
+	plan := func(image, pull string) *api.ResolvedImage {
+		d.stack, d.asked = d.pulling("s", image), nil
+		d.stack.Services[0].Task.Pull = pull
+		r, err := d.Plan(viewer, planRequest())
+		require.NoError(t, err)
+		return r.Msg.Plan.Images[0]
+	}
+	require.Equal(t, "quay.io/a/b:1@sha256:1", plan("quay.io/a/b:1", api.PullAlways).Resolved)
+	require.Contains(t, plan(privateImage, api.PullAlways).Note, "no stack uses its registry yet")
+	require.Empty(t, d.asked)
+
+	local := d.pulling("s", privateImage+"@sha256:0")
+	local.Services[0].Task.Pull = api.PullNever
+	d.must(local)
+	require.Contains(t, plan(privateImage, api.PullMissing).Note, "cannot check whether the tag has moved (no stack")
+	require.Empty(t, d.asked)
+
+	d.must(d.pulling("other", "r.test:5000/other:1"))
+	require.Equal(t, privateImage+"@sha256:1", plan(privateImage, api.PullAlways).Resolved)
+}

@@ -1,0 +1,61 @@
+package confine
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/distribution/reference"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// Registry starts each grant for a registry, and is followed by its host.
+const Registry = "registry:"
+
+// These registries need no grant, because their providers decide where the names lead and what responds there.
+var (
+	publicRegistries = []string{
+		"cgr.dev", "codeberg.org", "container-registry.oracle.com", "dhi.io", "docker.elastic.co", "docker.io",
+		"gcr.io", "ghcr.io", "lscr.io", "mcr.microsoft.com", "nvcr.io", "public.ecr.aws", "quay.io",
+		"registry-1.docker.io", "registry.access.redhat.com", "registry.digitalocean.com", "registry.fedoraproject.org",
+		"registry.gitlab.com", "registry.hub.docker.com", "registry.k8s.io", "registry.opensuse.org",
+		"registry.redhat.io", "registry.suse.com",
+	}
+	// The region is matched exactly, as customers control other names below amazonaws.com.
+	cloudRegistry = regexp.MustCompile(
+		`^([a-z0-9-]+(\.gcr\.io|-docker\.pkg\.dev|\.azurecr\.io)|` +
+			`\d{12}\.dkr\.ecr\.[a-z]{2}(-[a-z]+)+-\d\.amazonaws\.com)$`)
+)
+
+// RegistryOf returns the host that nodes contact for a task's image, or "" if there is none or it needs no grant.
+func RegistryOf(t *api.TaskSpec) string {
+	named, err := reference.ParseNormalizedNamed(spec.Tag(t.GetImage()))
+	if err != nil || t.Build != nil || t.Pull == api.PullNever { // nodes use the same parser before any request
+		return ""
+	}
+	host, _, _ := strings.Cut(strings.ToLower(named.Name()), "/") // Domain is empty for a host with an underscore
+	if slices.Contains(publicRegistries, host) || cloudRegistry.MatchString(host) {
+		return ""
+	}
+	return host
+}
+
+// images examines the images of a task and its sidecars.
+func (f *finder) images(origin string, t *api.TaskSpec) {
+	if host := RegistryOf(t); host != "" {
+		f.add(origin, Registry+host, "has nodes pull an image from %s", host)
+	}
+	for _, side := range t.GetSidecars() {
+		f.images(side.Origin, side.Task)
+	}
+}
+
+func parseRegistry(host string) (string, error) {
+	if _, err := reference.WithName(host + "/image"); err != nil || strings.Contains(host, "/") {
+		return "", errors.New("give the host that the names of its images start with, such as 10.0.0.5:5000")
+	}
+	return strings.ToLower(host), nil
+}
