@@ -17,7 +17,7 @@ const listedReaches = 20
 func Refuse(holder string, grants []string, reaches []*api.Reach) error {
 	var lines []string
 	for _, r := range reaches {
-		if Allows(grants, r.Grant) {
+		if AllowsReach(grants, r) {
 			continue
 		}
 		way := "no grant allows this"
@@ -40,6 +40,15 @@ func Refuse(holder string, grants []string, reaches []*api.Reach) error {
 		return nil
 	}
 	return errors.New(strings.Join(lines, "\n"))
+}
+
+// AllowsReach reports whether grants allow a reach. A read-only grant only lets nodes create the very path that an
+// admin has named: below it, even an empty folder such as /etc/nologin can change what a node does.
+func AllowsReach(grants []string, r *api.Reach) bool {
+	if r.Creates {
+		return slices.Contains(grants, r.Grant) || Allows(grants, "bind:"+strings.TrimPrefix(r.Grant, "bind-ro:"))
+	}
+	return Allows(grants, r.Grant)
 }
 
 // Describe returns a reach as a sentence, without its place.

@@ -87,25 +87,26 @@ type finder struct {
 	stack           *api.StackSpec
 	service, origin string       // of the part that is being examined
 	used            map[any]bool // the networks, volumes and secrets of tasks
-	seen            map[[2]string]bool
+	seen            map[[2]string]*api.Reach
 	all             []*api.Reach
 }
 
 func newFinder(s *api.StackSpec) *finder {
-	return &finder{stack: s, used: map[any]bool{}, seen: map[[2]string]bool{}}
+	return &finder{stack: s, used: map[any]bool{}, seen: map[[2]string]*api.Reach{}}
 }
 
-// add notes a reach, once for each service. A value that ends in * has no grant, as that would be a pattern.
-func (f *finder) add(origin, grant, format string, args ...any) {
+// add notes and returns a reach, once for each service. A value that ends in * has no grant, as that is a pattern.
+func (f *finder) add(origin, grant, format string, args ...any) *api.Reach {
 	if grant, _ = ParseGrant(grant); strings.HasSuffix(grant, "*") {
 		grant = ""
 	}
 	what := fmt.Sprintf(format, args...)
-	if key := [2]string{f.service, cmp.Or(grant, what)}; !f.seen[key] {
-		f.seen[key] = true
-		origin = cmp.Or(origin, f.origin)
-		f.all = append(f.all, &api.Reach{Grant: grant, Service: f.service, What: what, Origin: origin})
+	key := [2]string{f.service, cmp.Or(grant, what)}
+	if f.seen[key] == nil {
+		f.seen[key] = &api.Reach{Grant: grant, Service: f.service, What: what, Origin: cmp.Or(origin, f.origin)}
+		f.all = append(f.all, f.seen[key])
 	}
+	return f.seen[key]
 }
 
 // fill replaces the placeholders whose values the playbook's author chooses, so that a grant can't contain them.

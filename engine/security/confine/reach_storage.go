@@ -16,7 +16,10 @@ func (f *finder) mount(m *api.Mount) {
 		f.volume(spec.Find(f.stack.GetVolumes(), m.Source))
 	case m.Type != api.MountBind:
 		f.add(m.Origin, "", "has a mount of type %q", m.Type)
-	case m.ReadOnly && !m.Create: // creating a folder writes to the node
+	case m.ReadOnly && m.Create:
+		const what = "mounts the node's %q read-only, and creates it if it is missing"
+		f.add(m.Origin, "bind-ro:"+source, what, source).Creates = true
+	case m.ReadOnly:
 		f.add(m.Origin, "bind-ro:"+source, "mounts the node's %q read-only", source)
 	default:
 		f.add(m.Origin, "bind:"+source, "mounts the node's %q", source)

@@ -74,7 +74,7 @@ func TestReaches(t *testing.T) {
 			security_opt: "no-new-privileges:true" ulimits {key: "nofile"} log {driver: "local"`+
 			option("max-size", "1m")+`}`) + `networks {name: "none" external: true} secrets {name: "own"}`, ""},
 		{task(`mounts {type: "bind" source: "/srv//x/../y/" read_only: true}`), "bind-ro:/srv/y"},
-		{task(`mounts {type: "bind" source: "/srv/y" read_only: true create: true}`), "bind:/srv/y"},
+		{task(`mounts {type: "bind" source: "/srv/y" read_only: true create: true}`), "bind-ro:/srv/y"},
 		{bind("/srv/${orch:task:stack}/${orch:task:service}/${orch:task:slot}"),
 			"bind:/srv/shop/web/${orch:task:slot}"},
 		{bind("name"), "-"},
@@ -146,5 +146,18 @@ func TestAnImageNeedsAGrantForItsRegistry(t *testing.T) {
 	for _, host := range []string{"https://r.test", "r.test/team", "*.test", "u@r.test", "r.test:x"} {
 		_, err := confine.ParseGrant("registry:" + host)
 		require.ErrorContains(t, err, "give the host", host)
+	}
+}
+
+// Compose's short syntax, as in /etc/localtime:/etc/localtime:ro, creates a missing source.
+func TestAReadOnlyGrantOnlyCreatesItsOwnPath(t *testing.T) {
+	const mount = `mounts {type: "bind" source: "/etc/localtime" read_only: true `
+	for _, mounts := range []string{mount + `create: true}`, mount + `} ` + mount + `create: true}`} {
+		reaches := confine.Reaches(stack(t, task(mounts)))
+		for _, grant := range []string{"bind-ro:/etc/localtime", "bind:/etc/localtime", "bind:/etc/*"} {
+			require.NoError(t, confine.Refuse("ci", []string{grant}, reaches))
+		}
+		require.ErrorContains(t, confine.Refuse("ci", []string{"bind-ro:/etc"}, reaches),
+			"`orch operator allow ci bind-ro:/etc/localtime`")
 	}
 }

@@ -126,9 +126,9 @@ func Describe(m *api.ChangeAllowanceRequest) string {
 // examines the stack's releases, newest first, up to the one that last succeeded.
 func Lost(releases []*api.Release, revoked, remaining []string) (lost []string) {
 	for _, r := range releases {
-		for _, grant := range confine.Grants(confine.Reaches(r.Spec)) {
-			if confine.Allows(revoked, grant) && !confine.Allows(remaining, grant) {
-				lost = append(lost, grant)
+		for _, reach := range confine.Reaches(r.Spec) {
+			if confine.AllowsReach(revoked, reach) && !confine.AllowsReach(remaining, reach) {
+				lost = append(lost, reach.Grant)
 			}
 		}
 		if r.Outcome == api.OutcomeSucceeded {
