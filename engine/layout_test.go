@@ -225,7 +225,7 @@ var may = map[string][]string{
 	"engine/clusterapi/draft": {
 		"engine/volume/volumesnapshot",
 		"engine/security/ca", "engine/security/registry", "engine/security/access",
-		"engine/security/confine", "engine/security/grants",
+		"engine/security/confine", "engine/security/grants", "engine/security/outbound",
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/simulate",
 		"engine/security/seal", "engine/security/sops", "engine/volume/place", "internal/spelling",
 	},

@@ -93,3 +93,38 @@ func TestAViewersPlanOnlyContactsKnownRegistries(t *testing.T) {
 	d.must(d.pulling("other", "r.test:5000/other:1"))
 	require.Equal(t, privateImage+"@sha256:1", plan(privateImage, api.PullAlways).Resolved)
 }
+
+func TestAPlanChecksTheGrantOfNotify(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.allow(&api.Allowance{})
+	declare := func(stack, address string) *connect.Request[api.PlanRequest] {
+		d.stack = stackOf(stack, container("web"))
+		d.stack.Secrets = []*api.SecretSpec{{Name: "chat", Source: &api.SecretSource{Env: "CHAT"}}}
+		d.stack.Notify = []*api.NotifySpec{{Name: "chat", Origin: "s.star:3:1"}}
+		r := planRequest()
+		r.Msg.Secrets = []*api.GivenSecret{{Name: "chat", Value: []byte(address)}}
+		return r
+	}
+	const address, advice = "https://chat.test/team/token\n", "`orch operator allow ci url:https://chat.test`"
+	deploy := func() error {
+		m := declare("s", address).Msg
+		return errorOf(d.Apply(d.ci, connect.NewRequest(&api.ApplyRequest{Bundle: m.Bundle, Secrets: m.Secrets})))
+	}
+	for _, err := range []error{errorOf(d.Plan(d.ci, declare("s", address))), deploy()} {
+		require.ErrorContains(t, err, `s.star:3:1: notify() with secret "chat" is not allowed`)
+		require.ErrorContains(t, err, advice)
+		require.NotContains(t, err.Error(), "token")
+	}
+	require.NoError(t, errorOf(d.Plan(d.ci, declare("other", address))), "a blind plan opens no secret")
+	require.NoError(t, errorOf(d.Plan(t.Context(), declare("s", address))), "an admin needs no grant")
+	d.allow(&api.Allowance{Grants: []string{"url:https://chat.test/team"}})
+	require.NoError(t, deploy())
+
+	d.allow(&api.Allowance{})
+	unchanged, err := d.Plan(d.ci, declare("s", address))
+	require.NoError(t, err)
+	require.Empty(t, unchanged.Msg.Plan.Changes)
+	require.Len(t, unchanged.Msg.Plan.Warnings, 1)
+	require.Contains(t, unchanged.Msg.Plan.Warnings[0], advice)
+	require.ErrorContains(t, errorOf(d.Plan(d.ci, declare("s", "https://chat.test/new"))), advice)
+}

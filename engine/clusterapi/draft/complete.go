@@ -21,13 +21,14 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	if err := d.admit(ctx, v); err != nil {
 		return nil, err
 	}
+	isTeamContent := false
 	if b.Admit != nil {
 		holder, err := b.Admit(ctx, v, stack)
 		if err != nil {
 			return nil, err
 		}
 		if d.newContent && holder != "" { // a field or a secret's value can name a URL, just as a playbook can
-			d.Release.ConfinedTo = holder
+			d.Release.ConfinedTo, isTeamContent = holder, true
 		}
 	}
 	if err := plausibleSize(v, stack); err != nil {
@@ -70,6 +71,11 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	if st != nil && !st.Removed {
 		old = Effective(v, st)
 		keepGenerations(v, stack)
+	}
+	if isTeamContent && !d.blind {
+		if err := b.checkNotify(v, old, d); err != nil {
+			return nil, err
+		}
 	}
 	if d.newContent {
 		if err := b.checkLimits(v, old, d); err != nil {

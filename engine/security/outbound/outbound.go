@@ -51,7 +51,11 @@ func Webhook(v state.View, key seal.Key, h *api.Webhook, address *url.URL) error
 	if !h.Declared { // by an admin
 		return nil
 	}
-	releases := current(v, h.Stack)
+	return Notify(v, key, current(v, h.Stack), address)
+}
+
+// Notify is like Webhook for a notify() of the given releases, which need not be committed.
+func Notify(v state.View, key seal.Key, releases []*api.Release, address *url.URL) error {
 	origin := url.URL{Scheme: address.Scheme, Host: address.Host}
 	if check(v, key, releases, &api.Reach{Grant: confine.URLGrant(address.String())}) == nil {
 		return nil

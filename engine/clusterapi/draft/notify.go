@@ -1,0 +1,63 @@
+package draft
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/security/outbound"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// checkNotify refuses a new notify() of a confined release if no grant allows its URL. It only warns about one that the
+// stack already has, so that an unchanged playbook can still be deployed. old is what the stack runs.
+func (b *Builder) checkNotify(v state.View, old *api.StackSpec, d *Draft) error {
+	var problems []error
+	for _, n := range d.Release.Spec.Notify {
+		secret := spec.Find(d.Release.Spec.Secrets, n.Name)
+		if n.Job || secret == nil {
+			continue
+		}
+		value := d.valueOf(v, secret)
+		text, err := b.Key.Open(state.SecretID(value.GetStack(), n.Name), value.GetSealed())
+		if err != nil {
+			return refusal(Internal, err)
+		}
+		address, err := url.Parse(strings.TrimSpace(string(text)))
+		if err != nil || address.Host == "" { // nothing is sent, and `orch doctor` reports why
+			continue
+		}
+		if err = outbound.Notify(v, b.Key, []*api.Release{d.Release}, address); err == nil {
+			continue
+		}
+		problem := spec.Problem{Origin: n.Origin, Text: fmt.Sprintf("notify() with secret %q is %v", n.Name, err)}
+		isSame := func(was *api.NotifySpec) bool { return !was.Job && was.Name == n.Name }
+		if slices.ContainsFunc(old.GetNotify(), isSame) && spec.Find(old.Secrets, n.Name).GetDigest() == secret.Digest {
+			d.Warnings = append(d.Warnings, problem.Error())
+		} else {
+			problems = append(problems, problem)
+		}
+	}
+	if len(problems) > 0 {
+		return refusal(Blocked, errors.Join(problems...))
+	}
+	return nil
+}
+
+// valueOf returns the value that a secret has once the draft is committed.
+func (d *Draft) valueOf(v state.View, secret *api.SecretSpec) *api.SecretValue {
+	stack := d.Release.Stack
+	if secret.External {
+		stack = ""
+	}
+	for _, value := range d.secrets {
+		if value.Stack == stack && value.Name == secret.Name {
+			return value
+		}
+	}
+	return v.CurrentSecret(stack, secret.Name)
+}
