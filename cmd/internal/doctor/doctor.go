@@ -29,6 +29,8 @@ type Report struct {
 	// Inherited has the allowances with grants that an upgrade has made. They don't count as problems: nothing is
 	// allowed that wasn't before, so a cluster that was healthy stays so.
 	Inherited []*api.Allowance
+	// ForAdmin tells whether the reader may confirm or revoke those grants.
+	ForAdmin bool
 	// ClockDoubt is why the engine that has answered doubts its clock. It is no problem, as it follows any long pause.
 	ClockDoubt string
 	// Engines, Nodes and Stacks count what was examined.
@@ -48,7 +50,8 @@ func Examine(ctx context.Context, client clients.Cluster, options Options) (*Rep
 		return nil, err
 	}
 	report := &Report{
-		Findings:  p.examine(),
+		Findings:  allFor(p.info, p.examine()),
+		ForAdmin:  isAdmin(p.info),
 		Inherited: slices.DeleteFunc(p.allowances, func(a *api.Allowance) bool { return len(a.Inherited) == 0 }),
 		Engines:   len(p.info.Engines), Nodes: len(p.nodes), Stacks: len(p.stacks), ClockDoubt: p.info.ClockDoubt,
 	}

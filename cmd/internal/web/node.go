@@ -99,7 +99,7 @@ func (s *clusterState) nodeFacts(n *api.Node) []fact {
 // nodeProblem says why a node is down or unfit. It returns nil if it is neither.
 func (s *clusterState) nodeProblem(n *api.Node) *tree.Element {
 	if n.Status == api.NodeDown {
-		return s.withFinding(notice{}, doctor.NodeDown(n)).element("problem")
+		return s.withFinding(notice{}, doctor.NodeDown(n).For(s.info)).element("problem")
 	}
 	if why := s.nodes.Unfit[n.Id]; why != "" {
 		title := link{Text: "Its engine can't do its work"}

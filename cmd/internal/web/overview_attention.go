@@ -110,11 +110,11 @@ func (s *clusterState) problems(findings []doctor.Finding) (all []notice) {
 	}
 	for _, n := range slices.Backward(s.sortedNodes()) {
 		if n.Status == api.NodeDown {
-			ensure(doctor.NodeDown(n))
+			ensure(doctor.NodeDown(n).For(s.info))
 		}
 	}
 	if s.info.Leader == "" {
-		ensure(doctor.NoLeader(s.info))
+		ensure(doctor.NoLeader(s.info).For(s.info))
 	}
 	places := map[string]int{} // in all, by Finding.About
 	for _, f := range findings {

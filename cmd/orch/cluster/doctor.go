@@ -10,7 +10,6 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/doctor"
 	"orch/cmd/internal/term"
-	"orch/engine/api"
 	"orch/engine/security/grants"
 	"orch/internal/shellwords"
 )
@@ -40,7 +39,7 @@ how clients reach hostnames.`,
 				fmt.Fprintf(cmd.OutOrStdout(), "Note on the leader: %s.\n    If `date` on its host is right, "+
 					"there is nothing to do.\n", term.Line(report.ClockDoubt))
 			}
-			printInherited(cmd.OutOrStdout(), report.Inherited)
+			printInherited(cmd.OutOrStdout(), report)
 			for _, f := range report.Findings {
 				printFinding(cmd.OutOrStdout(), f, "")
 			}
@@ -68,8 +67,8 @@ func printFinding(w io.Writer, f doctor.Finding, indent string) {
 }
 
 // printInherited lists the grants that an upgrade has made.
-func printInherited(w io.Writer, allowances []*api.Allowance) {
-	for _, a := range allowances {
+func printInherited(w io.Writer, report *doctor.Report) {
+	for _, a := range report.Inherited {
 		fmt.Fprintf(w, "Note: %s inherited %s in the upgrade, for what its stacks already used:\n",
 			term.Line(a.Holder), cli.Counted(len(a.Inherited), "grant"))
 		words := shellwords.Quote(a.Holder)
@@ -79,6 +78,10 @@ func printInherited(w io.Writer, allowances []*api.Allowance) {
 				grant += " (root on the nodes: " + why + ")"
 			}
 			fmt.Fprintf(w, "    %s\n", term.Line(grant))
+		}
+		if !report.ForAdmin {
+			fmt.Fprintln(w, "  An admin can confirm or revoke inherited grants.")
+			continue
 		}
 		fmt.Fprintf(w, "  To confirm: orch operator allow %s\n  To revoke:  orch operator disallow %[1]s\n",
 			term.Line(words))

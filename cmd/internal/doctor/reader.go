@@ -1,0 +1,69 @@
+package doctor
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/api/apiconnect"
+	"orch/engine/security/access"
+)
+
+// Advice is text, which partly comes from engines, so its commands are recognized by their names. One that neither
+// reads nor changes a stack is for admins.
+var (
+	quotedCommand = regexp.MustCompile("`(orch|docker|journalctl|systemctl) [^`]*`")
+	reading       = regexp.MustCompile(`^orch (doc|doctor|events|explain|help|logs|plan|ps|stats|status|top|` +
+		`(\w+|backup target) (check|history|info|inspect|logs|ls|playbook|ps|releases|scaling|watch)) `)
+	changingStack = regexp.MustCompile(`^orch (build|cp|deploy|exec|job|rollback|rollout|run|secret|service|stack|` +
+		`backup (cancel|run|verify)|route (maintenance|renew|retry)|` +
+		`volume (abandon|adopt|export|import|move|recover|restore|rm|undelete)) `)
+	namedStack = regexp.MustCompile(`^orch (?:stack \w+ (\w[\w-]*) |\w+ \w+ (\w[\w-]*)/)`)
+)
+
+// isAdmin reports whether a reader is an admin. Without a quorum, its role may be unknown, and it counts as one.
+func isAdmin(reader *api.InfoResponse) bool {
+	return reader.GetRole() == api.RoleAdmin || reader.GetRole() == ""
+}
+
+// For returns the finding with advice that says whom to ask for each step that the reader may not take. The findings
+// of a Report already say so.
+func (f Finding) For(reader *api.InfoResponse) Finding {
+	switch {
+	case isAdmin(reader):
+		return f
+	case f.Subject.Kind == KindCluster || f.Subject.Kind == KindNode:
+		f.Advice = "pass this on to an admin: " + f.Advice
+	default:
+		f.Advice = quotedCommand.ReplaceAllStringFunc(f.Advice, func(quoted string) string {
+			return quoted + whomToAsk(reader, strings.Trim(quoted, "`")+" ", f.Subject.Stack)
+		})
+	}
+	f.Consequences = allFor(reader, f.Consequences)
+	return f
+}
+
+func allFor(reader *api.InfoResponse, all []Finding) []Finding {
+	all = slices.Clone(all)
+	for i, f := range all {
+		all[i] = f.For(reader)
+	}
+	return all
+}
+
+// whomToAsk returns the remark for a command in the advice about a stack, or "" if the reader may run it.
+func whomToAsk(reader *api.InfoResponse, command, stack string) string {
+	if m := namedStack.FindStringSubmatch(command); m != nil {
+		stack = m[1] + m[2]
+	}
+	switch {
+	case reading.MatchString(command):
+		return ""
+	case !changingStack.MatchString(command), stack == "":
+		return " (ask an admin)"
+	case access.Allows(reader.Role, reader.Stacks, apiconnect.ClusterServiceApplyProcedure, stack):
+		return ""
+	}
+	return " (ask an operator who may deploy stack " + stack + ")"
+}
