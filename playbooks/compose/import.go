@@ -16,6 +16,9 @@ type Options struct {
 	Module   bool     // for compose(): it has lists of its services and jobs instead of a stack
 	Deploy   bool     // nobody edits the playbook: a file that is missing is an error, not a comment
 	Target   Target
+
+	OwnSecrets bool   // the caller sends the values of secrets along, so they belong to the stack
+	TTL        string // of the stack, such as "1h"; "": it has none
 }
 
 // importer imports one project.

@@ -74,6 +74,9 @@ func (im *importer) playbook() *Playbook {
 		if len(jobs) > 0 {
 			c.with("jobs", jobs)
 		}
+		if im.options.TTL != "" {
+			c.with("ttl", text(im.options.TTL))
+		}
 		if im.project.Run {
 			c.with("labels", dict{{key: text(projectLabel), value: text(StackName(im.project.Name))}})
 		}

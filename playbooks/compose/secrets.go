@@ -63,7 +63,7 @@ func (at envSite) sites() (all []SecretSite) {
 // ownsSecrets reports whether secrets belong to the stack. That needs a command that reads the project whenever it
 // deploys it, and sends their values along. Otherwise they are external, and somebody has to create them.
 func (im *importer) ownsSecrets() bool {
-	return im.project.Run || im.options.Module && im.options.Deploy
+	return im.project.Run || im.options.OwnSecrets || im.options.Module && im.options.Deploy
 }
 
 // addSecret names a secret after what has its value, and nothing else: so it can't pass to another service when the

@@ -84,6 +84,19 @@ func TestFlagsOfDocker(t *testing.T) {
 	}
 	once(0, "done\n", append([]string{"-e", "PASSWORD=x"}, append(program, "out=done")...)...)
 	once(7, "broken\n", append(program, "err=broken", "exit=7")...)
+	c.Orch("secret", "create", "token", c.Write("token", "x"))
+	once(0, "done\n", append([]string{"--secret", "token"}, append(program, "out=done")...)...)
+	c.Orch("secret", "rm", "token") // it is still there
+
+	team := filepath.Join(t.TempDir(), "team.json")
+	c.Orch("operator", "add", "team", "--role", "deploy", "--stack", "g-*", "--out", team)
+	asTeam := append([]string{"--context", team, "-e", "PASSWORD=hunter2-hunter2"}, program...)
+	c.Orch(append([]string{"service", "create", "--name", "g-web", "--update-monitor", "0s"},
+		append(asTeam, "wait")...)...)
+	once(0, "done\n", append(asTeam, "out=done")...)
+	c.Orch("operator", "limit", "team", "--ttl", "2h")
+	once(1, "--ttl 0`\n", append(asTeam, "out=done")...)
+	once(0, "done\n", append([]string{"--ttl", "1h"}, append(asTeam, "out=done")...)...)
 	if out := c.Orch("stack", "ls") + c.Orch("secret", "ls"); strings.Contains(out, "once-") {
 		t.Errorf("it leaves something behind:\n%s", out)
 	}

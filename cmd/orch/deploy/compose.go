@@ -141,14 +141,14 @@ func projectSecrets(p *language.Projects) (map[string][]byte, error) {
 	return values, nil
 }
 
-// createImported creates the secrets of a playbook that was made from flags, unless they exist.
+// createImported creates the external secrets of a playbook that was made from flags, unless they exist.
 func createImported(ctx context.Context, cmd *cobra.Command, client clients.Cluster, p *compose.Playbook) error {
 	for _, s := range p.Secrets {
 		value, err := secretValue(s)
 		if err != nil {
 			return err
 		}
-		if len(value) == 0 {
+		if len(value) == 0 || s.Own {
 			continue
 		}
 		_, err = client.PutSecret(ctx, connect.NewRequest(&api.PutSecretRequest{Name: s.Name, Value: value}))

@@ -124,6 +124,7 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 		builds, err = o.buildAll(cmd, client, result.Result, path)
 	}
 	if err == nil && o.made != nil {
+		result.Projects.Secrets = o.made.Secrets
 		err = createImported(ctx, cmd, client, o.made)
 	}
 	if err == nil {

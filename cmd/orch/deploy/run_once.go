@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -17,27 +18,48 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
+	"orch/engine/security/grants"
 	"orch/playbooks/compose"
 )
 
 func runOnceCommand() *cobra.Command {
 	f := &serviceFlags{}
+	var ttl time.Duration
 	cmd := &cobra.Command{
 		Use:   "run-once [flags] IMAGE [COMMAND...]",
 		Short: "Run a command in a new task, print its output and remove the task",
 		Long: `Run a command in a new task on any node that fits, like ` + "`docker run --rm`" + ` on one
 host. orch prints the command's output until it finishes, and exits with its
-exit code. Ctrl-C stops and removes the task.`,
+exit code. Ctrl-C stops and removes the task.
+
+The task runs in a temporary stack. If you are limited to stacks, its name
+matches one of your patterns, and your grants and limits apply.`,
 		Example: `  orch run-once alpine:3 uname -a
   orch run-once --constraint node.labels.gpu==yes trainer:7 train`,
 		Args: cli.AtLeastOne("an image"),
 	}
 	f.add(cmd)
+	cmd.Flags().DurationVar(&ttl, "ttl", 0, "remove the task after this `time`, even if it still runs")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		stack, service := "once-"+strings.ToLower(rand.Text()[:6]), imageName(args[0])
-		p, err := f.playbook(cmd, stack, service, args, object{
+		project, err := f.project(stack, service, args, object{
 			"mode": "replicated-job", "restart_policy": object{"condition": "none"},
 		})
+		if err != nil {
+			return cli.Exit(2, "orch: "+err.Error())
+		}
+		patterns, err := ownStacks(cmd.Context())
+		if err != nil {
+			return err
+		}
+		if project.Name, err = nameWithin(patterns, stack); err != nil {
+			return err
+		}
+		options := compose.Options{Deploy: true, OwnSecrets: true}
+		if ttl != 0 {
+			options.TTL = ttl.String()
+		}
+		p, err := importFlags(cmd, project, options)
 		if err != nil {
 			return err
 		}
@@ -45,6 +67,25 @@ exit code. Ctrl-C stops and removes the task.`,
 		return withFiles(p, func(path string) error { return runOnce(cmd, p, path, job) })
 	}
 	return cmd
+}
+
+// characterClass matches a class in a pattern of stacks, and captures its first character.
+var characterClass = regexp.MustCompile(`\[(.)[^]]*]`)
+
+// nameWithin returns a name for a stack that contains unique and matches one of the patterns, if there are any.
+func nameWithin(patterns []string, unique string) (string, error) {
+	if len(patterns) == 0 || grants.Matches(patterns, unique) {
+		return unique, nil
+	}
+	for _, pattern := range patterns {
+		name := strings.Replace(characterClass.ReplaceAllString(pattern, "$1"), "*", unique, 1)
+		name = compose.StackName(strings.NewReplacer("*", "0", "?", "0").Replace(name))
+		if strings.Contains(name, unique) && grants.Matches(patterns, name) {
+			return name, nil
+		}
+	}
+	return "", fmt.Errorf("cannot create a temporary stack, because you are limited to the stacks %s: use `orch exec` "+
+		"or `orch job run` there, or ask an admin for a pattern that ends in *", strings.Join(patterns, ", "))
 }
 
 // runOnce deploys a playbook with one job, which is in a file, follows its run and removes all of it.
@@ -66,12 +107,15 @@ func runOnce(cmd *cobra.Command, p *compose.Playbook, path, job string) error {
 	if err != nil {
 		return err
 	}
-	defer removeSecrets(ctx, client, p.Secrets)
-	if err := createImported(ctx, cmd, client, p); err != nil {
+	request := &api.ApplyRequest{Bundle: evaluated.Bundle, ParamsJson: evaluated.ParamsJSON}
+	request.Secrets, err = givenSecrets(cmd, evaluated.Spec.Secrets, "", &language.Projects{Secrets: p.Secrets})
+	if err != nil {
 		return err
 	}
-	request := &api.ApplyRequest{Bundle: evaluated.Bundle, ParamsJson: evaluated.ParamsJSON}
 	if _, err := apply(ctx, client, request); err != nil {
+		if why := clients.Explain(err); strings.Contains(why, "memory_limit") || strings.Contains(why, " ttl ") {
+			fmt.Fprintln(cmd.ErrOrStderr(), "With this command, --limit-memory sets memory_limit and --ttl sets ttl.")
+		}
 		return applyError(err)
 	}
 	run, err := followFirst(cmd, client, job)
@@ -117,14 +161,4 @@ func removeStack(ctx context.Context, client clients.Cluster, stack string) erro
 		return fmt.Errorf("cannot remove stack %s: %w; `orch stack rm %s` does", stack, err, stack)
 	}
 	return nil
-}
-
-// removeSecrets removes the secrets that were created for a command, also after an interrupt.
-func removeSecrets(ctx context.Context, client clients.Cluster, all []compose.Secret) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeWithin)
-	defer cancel()
-	for _, s := range all {
-		// What is left is listed by `orch secret ls`, and harmless.
-		_, _ = client.RemoveSecret(ctx, connect.NewRequest(&api.RemoveSecretRequest{Name: s.Name}))
-	}
 }

@@ -72,7 +72,18 @@ with ` + "`orch deploy`" + `.`,
 		if len(update) > 0 {
 			deploy["update_config"] = update
 		}
-		p, err := f.playbook(cmd, stack, service, args, deploy)
+		project, err := f.project(stack, service, args, deploy)
+		if err != nil {
+			return cli.Exit(2, "orch: "+err.Error())
+		}
+		var patterns []string
+		if !show {
+			if patterns, err = ownStacks(cmd.Context()); err != nil {
+				return err
+			}
+		}
+		// An operator who is limited to stacks can't create secrets of the cluster.
+		p, err := importFlags(cmd, project, compose.Options{Deploy: true, OwnSecrets: len(patterns) > 0})
 		if err != nil {
 			return err
 		}
@@ -91,15 +102,25 @@ with ` + "`orch deploy`" + `.`,
 	return cmd
 }
 
-// playbook returns the playbook of a service that the flags describe.
-func (f *serviceFlags) playbook(
-	cmd *cobra.Command, stack, service string, command []string, deploy object,
-) (*compose.Playbook, error) {
-	project, err := f.project(stack, service, command, deploy)
-	if err != nil {
-		return nil, cli.Exit(2, "orch: "+err.Error())
+// ownStacks returns the patterns of the stacks that the operator is limited to, if any.
+func ownStacks(ctx context.Context) ([]string, error) {
+	client, err := clients.Connect(ctx)
+	if errors.Is(err, clients.ErrNoCluster) {
+		return nil, nil
 	}
-	p, err := compose.Import(project, compose.Options{Deploy: true})
+	if err != nil {
+		return nil, err
+	}
+	r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+	if err != nil {
+		return nil, err
+	}
+	return r.Msg.Stacks, nil
+}
+
+// importFlags returns the playbook of a project that was made from flags.
+func importFlags(cmd *cobra.Command, project *compose.Project, options compose.Options) (*compose.Playbook, error) {
+	p, err := compose.Import(project, options)
 	var problems []string
 	var all *compose.Error
 	if errors.As(err, &all) {
