@@ -67,6 +67,7 @@ func (f *frontend) refer(q *rules.Request, portal string) *refusal {
 type authURL struct {
 	*url.URL
 	host, target []byte
+	path         string // the same as target
 	port         uint32
 	stack        string // of the rule, with a slash
 	referral     atomic.Pointer[referral]
@@ -86,7 +87,8 @@ func authURLOf(r *api.Route) *authURL {
 	port, _ := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16)
 	stack, _, _ := strings.Cut(r.Service, "/")
 	return &authURL{
-		URL: u, host: []byte(u.Host), target: []byte(u.RequestURI()), port: uint32(port), stack: stack + "/",
+		URL: u, host: []byte(u.Host), target: []byte(u.RequestURI()), path: u.RequestURI(),
+		port: uint32(port), stack: stack + "/",
 	}
 }
 
@@ -140,7 +142,7 @@ func (f *frontend) askURL(ctx context.Context, c *authCall, u *authURL, q *rules
 		}
 		u.referral.Store(&referral{referred, time.Now().Add(referralFor)})
 	}
-	c.outside, c.status, c.to, c.host, c.path = nil, 0, portal.to, u.Host, string(u.target)
+	c.outside, c.status, c.to, c.host, c.path = nil, 0, portal.to, u.Host, u.path
 	if portal.rule == nil {
 		return c.run(ctx)
 	}

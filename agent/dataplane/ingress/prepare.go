@@ -34,9 +34,9 @@ func (f *frontend) prepare(ctx context.Context, q *incoming) (route, *refusal) {
 	}
 	from := f.proxies.client(q.address, f.scheme(), q.forwardedFor, q.forwardedProto)
 	asked := &rules.Request{
-		Checks: q.fields.Values(rules.CheckField),
-		Host:   q.host, Target: q.target, Authorization: q.authorization, Peer: q.peer, Body: q.length,
+		Host: q.host, Target: q.target, Authorization: q.authorization, Peer: q.peer, Body: q.length,
 		Preflight: string(q.method) == http.MethodOptions && q.isBare && rules.IsPreflight(namesOf(q.fields)),
+		Checks:    q.fields.Values(rules.CheckField),
 	}
 	to, refused := f.route(from, asked, func() string { return q.fields.Get("Traceparent") })
 	if to.needsAdmission() {

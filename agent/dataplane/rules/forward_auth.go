@@ -28,7 +28,13 @@ var unaskedFields = []string{
 
 // AuthHeader returns the header of the request that asks the authentication service about a client's request.
 func (r *Rule) AuthHeader(q *Request, method string, sent http.Header) http.Header {
-	h := http.Header{"User-Agent": {""}} // or net/http would add its own
+	const own = 8 // the most calls of set, whose values share one allocation
+	h, all := make(http.Header, len(sent)+own), make([]string, 0, own)
+	set := func(name, value string) {
+		all = append(all, value)
+		h[name] = slices.Clip(all[len(all)-1:])
+	}
+	set("User-Agent", "") // or net/http would add its own
 	for name, values := range sent {
 		isCredential := name == "Authorization" || name == "Proxy-Authorization" || name == "Cookie"
 		if !isAmong(name, hopFields) && !isAmong(name, unaskedFields) && !startsLike(name, "x-forwarded-") &&
@@ -36,16 +42,16 @@ func (r *Rule) AuthHeader(q *Request, method string, sent http.Header) http.Head
 			h[name] = values
 		}
 	}
-	h.Set("X-Forwarded-Proto", "http")
+	set("X-Forwarded-Proto", "http")
 	if q.Secure {
-		h.Set("X-Forwarded-Proto", "https")
+		set("X-Forwarded-Proto", "https")
 	}
 	var lower [255]byte // the service's rules must see the name by which this rule was found
-	h.Set("X-Forwarded-Host", string(hostname(lower[:0], q.Host))+string(q.Host[len(withoutPort(q.Host)):]))
-	h.Set("X-Forwarded-Method", method)
-	h.Set("X-Forwarded-Uri", string(q.Target))
-	h.Set("X-Forwarded-For", q.Client)
-	h.Set("X-Real-Ip", q.Client)
+	set("X-Forwarded-Host", string(hostname(lower[:0], q.Host))+string(q.Host[len(withoutPort(q.Host)):]))
+	set("X-Forwarded-Method", method)
+	set("X-Forwarded-Uri", string(q.Target))
+	set("X-Forwarded-For", q.Client)
+	set("X-Real-Ip", q.Client)
 	if name, value, ok := strings.Cut(string(r.Certificate(q.Peer)), ": "); ok {
 		h.Set(name, value)
 	}
