@@ -22,7 +22,7 @@ func TestAuthorityHasNoPath(t *testing.T) {
 	dialable(t, p, ruled(at, api.ProtocolHTTPS, &api.Rule{Host: "shop.test", Path: "/"}, target))
 	for request, want := range map[[2]string]string{
 		{"shop.test:443", "/"}: "200", {"shop.test:443/admin", "/"}: "400", {"shop.test:1?", "/"}: "400",
-		{"shop.test", "/ /admin"}: "400",
+		{"shop.test", "/ /admin"}: " reset", {"shop.test", "/? /admin"}: "400",
 	} {
 		c := dial2(t, at)
 		if err := c.askFor(1, http.MethodGet, request[0], request[1], true); err != nil {

@@ -18,6 +18,7 @@ func (two *http2) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if two.front.retired.Load() {
 		w.Header().Set("Connection", "close") // makes net/http send GOAWAY
 	}
+	r.RequestURI = unmaskPercent(r.RequestURI)
 	if refused := checkTargetHTTP2(r); refused != nil {
 		refused.write(w, r, &route{})
 		return

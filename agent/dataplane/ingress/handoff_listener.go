@@ -48,7 +48,7 @@ func (h *handoffListener) give(c net.Conn, address string, read []byte) {
 	h.open.Add(1)
 	r := &resumed{Conn: c, client: address, read: read, closed: sync.OnceFunc(h.open.Done)}
 	select {
-	case h.conns <- r:
+	case h.conns <- &maskingConn{Conn: r, left: prefaceSize}:
 	case <-h.done:
 		r.Close()
 	}

@@ -55,7 +55,7 @@ func newHTTP2(f *frontend, l net.Listener, old *translator) *http2 {
 		ReadHeaderTimeout: f.limits.Request, IdleTimeout: f.limits.Idle, MaxHeaderBytes: mostHeader,
 		HTTP2: &http.HTTP2Config{MaxReadFrameSize: mostFrame},
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			if s, is := c.(*resumed).Conn.(*secured); is && s.peer != nil {
+			if s, is := c.(*maskingConn).Conn.(*resumed).Conn.(*secured); is && s.peer != nil {
 				return context.WithValue(ctx, peerKey{}, s.peer)
 			}
 			return ctx
@@ -186,7 +186,7 @@ func (c *call) ask(target *api.Target) (int, error) {
 		if c.to.timeout.Load() == 0 { // otherwise the rule's own limit applies
 			transport = &c.tasks
 		}
-		if is, err := c.to.supportsHTTP2(r.Context(), target); err != nil || !is {
+		if is, err := c.to.supportsHTTP2(r.Context(), target, r.RequestURI); err != nil || !is {
 			return 0, cmp.Or(err, errOnlyHTTP1)
 		}
 	}

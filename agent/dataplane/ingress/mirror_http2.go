@@ -63,7 +63,7 @@ func (two *http2) askCopy(ctx context.Context, d *duplicate, r *http.Request) (i
 	transport := &two.grpc
 	if !isGRPC(r) {
 		transport = &two.tasks
-		is, err := d.to.supportsHTTP2(ctx, d.target)
+		is, err := d.to.supportsHTTP2(ctx, d.target, r.RequestURI)
 		if err != nil {
 			return 0, nil, err
 		}

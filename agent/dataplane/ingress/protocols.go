@@ -23,8 +23,11 @@ var greeting = append(bytes.Clone(preface), "SM\r\n\r\n\x00\x00\x00\x04\x00\x00\
 
 const settingsFrame = 4
 
-// supportsHTTP2 reports whether a task speaks HTTP/2.
-func (b *backend) supportsHTTP2(ctx context.Context, target *api.Target) (bool, error) {
+// supportsHTTP2 reports whether a task gets a request for this URI over HTTP/2.
+func (b *backend) supportsHTTP2(ctx context.Context, target *api.Target, uri string) (bool, error) {
+	if hasBarePercent(uri) {
+		return false, nil // a task in Go would reset the stream, which counts as its failure
+	}
 	p, secure := &b.protocols, b.secure.Load()
 	if secure != nil {
 		p = &secure.protocols
