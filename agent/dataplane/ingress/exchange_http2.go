@@ -136,6 +136,7 @@ func (to *route) respondHTTP2(s *stream, a *http.Response) error {
 	e := to.changeResponse(a.StatusCode, a.Header)
 	h := s.Header()
 	maps.Copy(h, a.Header)
+	suppressDefaults(h, "Content-Type", "Content-Length", "Date")
 	s.WriteHeader(a.StatusCode)
 	if e != nil {
 		return s.copyCompressed(a.Body, e)

@@ -105,7 +105,7 @@ func (r reply) head(out []byte) []byte {
 
 // write sends the response to an HTTP/2 client.
 func (r reply) write(w http.ResponseWriter) {
-	w.Header()["Content-Type"] = nil // net/http would guess one
+	suppressDefaults(w.Header(), "Content-Type", "Date")
 	for _, line := range r.fields {
 		name, value, _ := strings.Cut(line, ":")
 		w.Header().Add(name, strings.TrimSpace(value))
