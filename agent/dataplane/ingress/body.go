@@ -8,6 +8,8 @@ import (
 	"net"
 	"strconv"
 
+	"golang.org/x/net/http/httpguts"
+
 	"orch/agent/dataplane/pump"
 	"orch/agent/dataplane/rules"
 )
@@ -202,10 +204,10 @@ func (p *passage) chunks() error {
 }
 
 // isTrailer reports whether a field may follow a body. Those that concern a proxy or the request's rule would come too
-// late, and some servers merge trailers into the header.
+// late, and some servers merge trailers into the header. HTTP itself forbids some more (RFC 9110, section 6.5.1).
 func isTrailer(name []byte, rule *rules.Rule) bool {
 	f, _ := fieldOf(name)
-	return f == otherField && !rule.Reserves(name)
+	return f == otherField && !rule.Reserves(name) && httpguts.ValidTrailerHeader(string(name))
 }
 
 // trailers copies the fields that may follow the last chunk.

@@ -138,6 +138,9 @@ func (x *exchange) heads(u *upstream) *failure {
 		if problem != "" {
 			return broken(u.task, problem)
 		}
+		if x.inner {
+			r.hideFields()
+		}
 		if r.status < 200 && !switches {
 			x.out = append(r.write(x.out[:0]), crlf...)
 			_, _ = u.in.Discard(len(b))

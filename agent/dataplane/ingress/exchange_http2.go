@@ -84,6 +84,9 @@ func (to *route) completeHead(r *http.Request, acceptsTrailers bool) {
 	r.Header.Add("X-Forwarded-Host", r.Host)
 	r.Header.Add("X-Forwarded-Proto", to.from.scheme)
 	suppressDefaults(r.Header, "User-Agent")
+	if r.ContentLength < 0 {
+		r.TransferEncoding = []string{"chunked"} // or net/http would drop the trailers of an empty body
+	}
 	// The values arrive after the body, and net/http only takes those whose names are in the map.
 	maps.DeleteFunc(r.Trailer, func(name string, _ []string) bool { return !isTrailer([]byte(name), to.rule) })
 }
@@ -126,11 +129,13 @@ func (to *route) limit(s *stream, r *http.Request) {
 
 // respondHTTP2 forwards a task's final response.
 func (to *route) respondHTTP2(s *stream, a *http.Response) error {
+	revealFields(a.Header)
 	keepForwarded(a.Header, true)
 	if len(a.Trailer) > 0 { // net/http has moved the announcement there
 		a.Header.Set("Trailer", strings.Join(slices.Sorted(maps.Keys(a.Trailer)), ", "))
 	}
-	if a.StatusCode == http.StatusNoContent || a.StatusCode == http.StatusNotModified {
+	isEmpty := a.StatusCode == http.StatusNoContent || a.StatusCode == http.StatusNotModified
+	if isEmpty {
 		a.Header.Del("Content-Length") // Go's client would expect a body
 	}
 	e := to.changeResponse(a.StatusCode, a.Header)
@@ -138,18 +143,18 @@ func (to *route) respondHTTP2(s *stream, a *http.Response) error {
 	maps.Copy(h, a.Header)
 	suppressDefaults(h, "Content-Type", "Content-Length", "Date")
 	s.WriteHeader(a.StatusCode)
+	clear(h) // or a field would be repeated in a trailer of the same name
 	if e != nil {
 		return s.copyCompressed(a.Body, e)
 	}
-	if a.Request.Method == http.MethodHead {
+	if isEmpty || a.Request.Method == http.MethodHead {
 		return nil
 	}
 	if err := s.copy(a.Body, a.ContentLength); err != nil {
 		return err
 	}
-	clear(h) // or a field would be repeated in a trailer of the same name
 	for name, values := range a.Trailer {
-		if isTrailer([]byte(name), nil) {
+		if len(values) > 0 && isTrailer([]byte(name), nil) { // net/http never ends a stream whose trailers are empty
 			h[http.TrailerPrefix+name] = values
 		}
 	}

@@ -63,6 +63,7 @@ var fields = func() (byLength [27][]struct {
 		"http2-settings": hopField, "forwarded": forwardedField, "x-forwarded-for": forwardedField,
 		"x-forwarded-host": forwardedField, "x-forwarded-proto": forwardedField,
 		"x-orch-mirrored": forwardedField, "client-cert": forwardedField, "client-cert-chain": forwardedField,
+		"x-orch-outcome": hopField,
 	}
 	for _, name := range claims {
 		all[name] = claimField

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 	"sync"
 	"time"
 
@@ -51,7 +50,7 @@ func newHTTP2(f *frontend, l net.Listener, old *translator) *http2 {
 	}
 	errors := slog.NewLogLogger(f.logger.Handler(), slog.LevelDebug)
 	two.server = &http.Server{
-		Handler: two, Protocols: only2, ErrorLog: errors,
+		Handler: two, Protocols: only2, ErrorLog: errors, DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout: f.limits.Request, IdleTimeout: f.limits.Idle, MaxHeaderBytes: mostHeader,
 		HTTP2: &http.HTTP2Config{MaxReadFrameSize: mostFrame},
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
@@ -81,13 +80,14 @@ func (two *http2) end(conns context.Context) {
 // checkTargetHTTP2 refuses what HTTP/1 would. net/http accepts a path in :authority, which a task would take for the
 // start of the request's path, while rules only see :path.
 func checkTargetHTTP2(r *http.Request) *refusal {
-	target := r.RequestURI
-	switch {
+	method, target := []byte(r.Method), []byte(r.RequestURI)
+	switch refused := checkLine(method, target); {
+	case refused != nil:
+		return refused
+	case !isLocalTarget(method, target):
+		return errRequestLine
 	case r.Host == "" || !only(&hostname, []byte(r.Host)):
 		return errHost
-	case target == "*" && r.Method == http.MethodOptions, r.Method == http.MethodConnect:
-	case !strings.HasPrefix(target, "/") || strings.ContainsFunc(target, func(c rune) bool { return c <= ' ' }):
-		return errRequestLine
 	}
 	return nil
 }
@@ -258,11 +258,9 @@ func (a *answered) Read(b []byte) (int, error) {
 
 // Close implements io.Closer.
 func (a *answered) Close() error {
+	a.cancel() // first, or net/http would wait for the rest of the request's body
 	err := a.ReadCloser.Close()
-	a.once.Do(func() {
-		a.cancel()
-		a.to.release(a.target)
-	})
+	a.once.Do(func() { a.to.release(a.target) })
 	return err
 }
 

@@ -77,7 +77,7 @@ func (r *record) translated(a *http.Response) {
 	if r == nil {
 		return
 	}
-	r.Task = strings.TrimPrefix(all[len(all)-1], "task ") // a task may send such a field, too
+	r.Task = strings.TrimPrefix(all[len(all)-1], "task ")
 	a.Body = &recordedBody{a.Body, r}
 }
 

@@ -138,7 +138,7 @@ func failureIn(a *http.Response) error {
 	if len(all) == 0 || a.StatusCode < http.StatusBadRequest {
 		return nil
 	}
-	text, failed := strings.CutPrefix(all[len(all)-1], "error ") // a task may send such a field, too
+	text, failed := strings.CutPrefix(all[len(all)-1], "error ")
 	if !failed {
 		return nil
 	}

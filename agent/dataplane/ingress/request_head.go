@@ -3,6 +3,7 @@ package ingress
 import (
 	"bytes"
 	"net/http"
+	"slices"
 
 	"orch/agent/dataplane/rules"
 )
@@ -66,7 +67,7 @@ func (r *request) parse(b []byte) *refusal {
 func (r *request) parseLine(line []byte) *refusal {
 	var version []byte
 	var ok bool
-	if r.method, line, ok = bytes.Cut(line, space); !ok || len(r.method) == 0 || !only(&token, r.method) {
+	if r.method, line, ok = bytes.Cut(line, space); !ok {
 		return errRequestLine
 	}
 	r.target, version, ok = bytes.Cut(line, space)
@@ -77,18 +78,8 @@ func (r *request) parseLine(line []byte) *refusal {
 		return errVersion
 	}
 	r.old = version[7] == '0'
-	for _, c := range r.target {
-		if c <= ' ' || c == 0x7f {
-			return errRequestLine
-		}
-	}
-	switch {
-	case string(r.method) == http.MethodConnect:
-		return errConnect
-	case len(r.target) == 0:
-		return errRequestLine
-	case r.target[0] == '/', string(r.target) == "*" && string(r.method) == http.MethodOptions:
-		return nil
+	if refused := checkLine(r.method, r.target); refused != nil || isLocalTarget(r.method, r.target) {
+		return refused
 	}
 	// An absolute URL: its host takes precedence over the Host field.
 	if len(r.target) < len(scheme) || !bytes.EqualFold(r.target[:len(scheme)], scheme) {
@@ -107,6 +98,23 @@ func (r *request) parseLine(line []byte) *refusal {
 		r.target = append([]byte("/"), r.target...)
 	}
 	return nil
+}
+
+// checkLine refuses the methods and targets that neither protocol forwards.
+func checkLine(method, target []byte) *refusal {
+	isInvalid := func(c byte) bool { return c <= ' ' || c == 0x7f }
+	switch {
+	case len(method) == 0, !only(&token, method), slices.ContainsFunc(target, isInvalid):
+		return errRequestLine
+	case string(method) == http.MethodConnect:
+		return errConnect
+	}
+	return nil
+}
+
+// isLocalTarget reports whether a target is valid without a scheme and a host.
+func isLocalTarget(method, target []byte) bool {
+	return len(target) > 0 && target[0] == '/' || string(target) == "*" && string(method) == http.MethodOptions
 }
 
 var (

@@ -80,7 +80,7 @@ func (r *response) write(out []byte) []byte {
 }
 
 func isFraming(name []byte) bool {
-	f, _ := fieldOf(name)
+	f := fieldIn(name, true)
 	return f == lengthField || f == codingField
 }
 

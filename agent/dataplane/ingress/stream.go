@@ -46,6 +46,7 @@ func (s *stream) inform(status int, fields textproto.MIMEHeader) error {
 	h := s.Header()
 	final := maps.Clone(h)
 	maps.Copy(h, fields)
+	revealFields(h)
 	keepForwarded(h, true)
 	s.WriteHeader(status)
 	clear(h)

@@ -1,11 +1,13 @@
 package ingress
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
 	"net/http"
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -44,6 +46,32 @@ func newTranslator(conns context.Context, f *frontend, m *mirror) *translator {
 func (t *translator) end() {
 	t.CloseIdleConnections()
 	t.http1.end()
+}
+
+// hiddenFields pass net/http under another name. It would add Cache-Control to a response with Pragma, and fail one that
+// announces a forbidden trailer.
+var hiddenFields = []string{"Pragma", "Trailer"}
+
+const hiddenPrefix = "X-Orch-Hidden-"
+
+// hideFields renames the hiddenFields of a response to the translator.
+func (r *response) hideFields() {
+	for i, line := range r.lines {
+		name, _, _ := bytes.Cut(line, colon)
+		if slices.ContainsFunc(hiddenFields, func(hidden string) bool { return is(name, hidden) }) {
+			r.lines[i] = append([]byte(hiddenPrefix), line...)
+		}
+	}
+}
+
+// revealFields undoes hideFields.
+func revealFields(h http.Header) {
+	for _, name := range hiddenFields {
+		if values := h[hiddenPrefix+name]; values != nil {
+			h[name] = values
+			delete(h, hiddenPrefix+name)
+		}
+	}
 }
 
 func socketPair() (a, b socket, err error) {
