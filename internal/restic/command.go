@@ -81,21 +81,30 @@ func sshCommand(l Location, a Access, files *secretFiles) (string, error) {
 	if _, err := exec.LookPath("ssh"); err != nil {
 		return "", errors.New("an SFTP target needs the program ssh: install the package openssh-client")
 	}
-	// ssh rejects a key without a line break at its end.
-	key, err := files.add([]byte(strings.TrimSpace(string(a.SSHKey)) + "\n"))
-	if err != nil {
-		return "", err
-	}
-	hosts, err := files.add([]byte(a.HostKeys + "\n"))
+	options, err := sshOptions(l, a, files)
 	if err != nil {
 		return "", err
 	}
 	if files.sshLog, err = files.add(nil); err != nil { // restic often exits before it has passed on ssh's messages
 		return "", err
 	}
-	words := []string{"ssh", "-F", "/dev/null", "-E", files.sshLog, "-l", l.User}
+	return fmt.Sprintf("ssh -E %s %s -s -- %s sftp", files.sshLog, strings.Join(options, " "), l.Host), nil
+}
+
+// sshOptions returns the arguments that ssh and sftp have in common.
+func sshOptions(l Location, a Access, files *secretFiles) ([]string, error) {
+	// ssh rejects a key without a line break at its end.
+	key, err := files.add([]byte(strings.TrimSpace(string(a.SSHKey)) + "\n"))
+	if err != nil {
+		return nil, err
+	}
+	hosts, err := files.add([]byte(a.HostKeys + "\n"))
+	if err != nil {
+		return nil, err
+	}
+	words := []string{"-F", "/dev/null", "-o", "User=" + l.User}
 	if l.Port != "" {
-		words = append(words, "-p", l.Port)
+		words = append(words, "-o", "Port="+l.Port)
 	}
 	for _, option := range []string{
 		"IdentityFile=" + key, "IdentitiesOnly=yes", "IdentityAgent=none", "PreferredAuthentications=publickey",
@@ -104,9 +113,9 @@ func sshCommand(l Location, a Access, files *secretFiles) (string, error) {
 		"ConnectTimeout=30", "ServerAliveInterval=15", "ServerAliveCountMax=4",
 	} {
 		if strings.ContainsAny(option, " \t\"'\\,%") {
-			return "", fmt.Errorf("cannot pass %q to ssh: set TMPDIR to a folder with a plain name", option)
+			return nil, fmt.Errorf("cannot pass %q to ssh: set TMPDIR to a folder with a plain name", option)
 		}
 		words = append(words, "-o", option)
 	}
-	return strings.Join(append(words, "-s", "--", l.Host, "sftp"), " "), nil
+	return words, nil
 }

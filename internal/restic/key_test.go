@@ -104,10 +104,10 @@ func TestKeyFileReplacesOnlyItself(t *testing.T) {
 func TestParseURL(t *testing.T) {
 	for text, want := range map[string]Location{
 		"/mnt//b/":                 {Kind: Folder, URL: "/mnt/b"},
-		"s3:host/bucket/":          {Kind: S3, URL: "s3:host/bucket", Host: "host"},
-		"s3:http://host:9000/b/p":  {Kind: S3, URL: "s3:http://host:9000/b/p", Host: "host", Port: "9000"},
-		"sftp:a@corp@host:backups": {SFTP, "sftp:a@corp@host:backups", "a@corp", "host", ""},
-		"sftp://ann@[::1]:23//srv": {SFTP, "sftp://ann@[::1]:23//srv", "ann", "::1", "23"},
+		"s3:host/bucket/":          {S3, "s3:host/bucket", "", "host", "", "https://host", "/bucket"},
+		"s3:http://host:9000/b/p":  {S3, "s3:http://host:9000/b/p", "", "host", "9000", "http://host:9000", "/b/p"},
+		"sftp:a@corp@host:backups": {SFTP, "sftp:a@corp@host:backups", "a@corp", "host", "", "", "backups"},
+		"sftp://ann@[::1]:23//srv": {SFTP, "sftp://ann@[::1]:23//srv", "ann", "::1", "23", "", "/srv"},
 	} {
 		got, err := ParseURL(text)
 		require.NoError(t, err, text)

@@ -37,6 +37,9 @@ type Location struct {
 	Kind             string
 	URL              string // without a slash at its end
 	User, Host, Port string // as far as the URL has them
+
+	origin string // S3: scheme, host and port
+	path   string // S3: /BUCKET/PATH. SFTP: the folder on the server.
 }
 
 var (
@@ -80,7 +83,10 @@ func (l *Location) parseS3() error {
 		return errors.New("an S3 target is s3:HOST/BUCKET[/PATH], such as s3:s3.amazonaws.com/my-backups, " +
 			"or s3:http://HOST:PORT/BUCKET[/PATH]")
 	}
-	l.Host, l.Port = u.Hostname(), u.Port()
+	l.Host, l.Port, l.origin, l.path = u.Hostname(), u.Port(), u.Scheme+"://"+u.Host, u.Path
+	if l.URL != "s3:"+rest { // without a scheme, restic decodes nothing
+		l.path = strings.TrimPrefix(rest, l.origin)
+	}
 	return nil
 }
 
@@ -111,6 +117,7 @@ func (l *Location) parseSFTP() error {
 	case strings.HasPrefix(dir, "~"):
 		return errors.New(`an SFTP path can't start with "~": a relative path starts in the user's home folder`)
 	}
+	l.path = path.Clean(dir)
 	return nil
 }
 

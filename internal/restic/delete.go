@@ -1,0 +1,123 @@
+package restic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// deleteTimeout is how long the deletion of an empty repository's files may take.
+const deleteTimeout = 5 * time.Minute
+
+// Delete is like Forget. If all other snapshots are disposable, it also deletes them and the repository; otherwise it
+// returns their ids. A repository that is gone already is no error. No backup may start meanwhile.
+func (r Repository) Delete(ctx context.Context, ids []string, isDisposable func(Snapshot) bool) ([]string, error) {
+	if m := layout.FindStringSubmatch(r.URL); m == nil || !strings.HasPrefix(m[2], "volumes/") {
+		return nil, errors.New("only a volume's repository can be deleted")
+	}
+	all, err := r.Snapshots(ctx)
+	if errors.Is(err, ErrNoRepository) {
+		return nil, r.checkProbe(ctx)
+	} else if err != nil {
+		return nil, err
+	}
+	var others []string
+	stays := false
+	for _, s := range all {
+		if !slices.Contains(ids, s.ID) {
+			others, stays = append(others, s.ID), stays || !isDisposable(s)
+		}
+	}
+	switch {
+	case stays:
+		return others, r.Forget(ctx, ids)
+	case len(all) == 0: // an unfinished backup may have left data, or may still hold its lock
+		_, err = r.write(ctx, call{args: []string{"prune"}})
+	default:
+		err = r.Forget(ctx, slices.Concat(ids, others))
+	}
+	if err == nil {
+		err = r.deleteEmpty(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot delete the repository: %w", err)
+	}
+	return nil, nil
+}
+
+// deleteEmpty deletes the files of a repository without snapshots, for which restic has no command.
+func (r Repository) deleteEmpty(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, deleteTimeout, ErrStalled)
+	defer cancel()
+	if left, err := r.IDs(ctx); err != nil {
+		return err
+	} else if len(left) > 0 {
+		return fmt.Errorf("it still has the snapshots %.8s", left)
+	}
+	l, err := ParseURL(r.URL)
+	switch {
+	case err != nil:
+		return err
+	case l.Kind == S3:
+		return r.deleteOnS3(ctx, l)
+	case l.Kind == SFTP:
+		return r.deleteOverSFTP(ctx, l)
+	}
+	return deleteFolder(ctx, l.URL)
+}
+
+func deleteFolder(ctx context.Context, dir string) error {
+	result := make(chan error, 1)
+	go func() { // as in checkFolder
+		// If this is interrupted, create accepts what is left.
+		for _, name := range []string{"index", "config", "."} {
+			if err := os.RemoveAll(path.Join(dir, name)); err != nil {
+				result <- err
+				return
+			}
+		}
+		os.Remove(path.Dir(dir)) // fails if the stack has other repositories
+		result <- nil
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// deleteOverSFTP runs sftp(1), which comes with ssh. It can't delete recursively, and stops at the first failure of a
+// command that doesn't start with "-".
+func (r Repository) deleteOverSFTP(ctx context.Context, l Location) error {
+	var files secretFiles
+	defer files.remove()
+	options, err := sshOptions(l, r.Access, &files)
+	if err != nil {
+		return err
+	}
+	quote := func(name string) string { return `"` + strings.ReplaceAll(name, `"`, `\"`) + `"` }
+	var script strings.Builder
+	fmt.Fprintf(&script, "cd %s\n-rm index/*\nrm keys/*\nrm config\n-rm data/*/*\n", quote(l.path))
+	for i := range 256 {
+		fmt.Fprintf(&script, "-rmdir data/%02x\n", i)
+	}
+	script.WriteString("-rmdir data\n-rmdir index\n-rmdir keys\n-rmdir locks\n-rmdir snapshots\n")
+	for _, dir := range []string{l.path, path.Dir(l.path)} {
+		fmt.Fprintf(&script, "cd ..\n-rmdir %s\n", quote("./"+path.Base(dir)))
+	}
+	var said strings.Builder
+	cmd := exec.CommandContext(ctx, "sftp", append(options, "-b", "-", "--", "["+l.Host+"]")...)
+	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = hostEnv(), processAttributes(), time.Second
+	cmd.Stdin, cmd.Stderr = strings.NewReader(script.String()), &said
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("sftp: %w: %s", err, strings.Join(strings.Fields(said.String()), " "))
+	}
+	return nil
+}
