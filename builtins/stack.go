@@ -46,8 +46,8 @@ var stackFunc = &Func{
 			Doc: "Where to send the stack's events: notify()."},
 		{Name: "ttl", Kind: durationKind, Default: "None",
 			Doc: "Removes the stack this long after its newest release, as for a preview. Every `orch deploy` renews " +
-				"it. Whenever such a stack is removed, its own volumes go to the trash. A stack that has no ttl " +
-				"can never get one."},
+				"it. Whenever such a stack is removed, its own volumes go to the trash, and their backups expire " +
+				"with them. A stack that has no ttl can never get one."},
 	},
 	Elsewhere: map[string]string{
 		"networks": "networks come along with the services on them",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -16,6 +17,9 @@ import (
 	"orch/engine/api/repository"
 	"orch/internal/restic"
 )
+
+// disposableTag marks the snapshot of a disposable run, which gets no row if its stack is removed meanwhile.
+const disposableTag = "disposable"
 
 // backup does a step of a run that makes a backup.
 func (n *Node) backup(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
@@ -182,6 +186,9 @@ func (n *Node) upload(
 	opt := restic.BackupOptions{
 		Host: hostOf(run), Time: at, Tags: []string{"run=" + run.Id, fmt.Sprint("generation=", run.Generation)},
 	}
+	if run.Disposable {
+		opt.Tags = append(opt.Tags, disposableTag)
+	}
 	if run.Backup.GetTarget() == run.Target {
 		opt.Parent = run.Backup.GetId()
 	}
@@ -216,5 +223,12 @@ func (n *Node) repositoryOf(o *api.BackupOrder) restic.Repository {
 // left after the cluster's state was restored.
 func (n *Node) forget(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
 	progress("removing old backups", 0, 0)
-	return &api.BackupWork{}, n.repositoryOf(o).Forget(ctx, o.Run.Forget)
+	if !o.Run.DeletesRepository {
+		return &api.BackupWork{}, n.repositoryOf(o).Forget(ctx, o.Run.Forget)
+	}
+	remaining, err := n.repositoryOf(o).Delete(ctx, o.Run.Forget, func(s restic.Snapshot) bool {
+		// A newer one means that the stack has returned while this node was cut off.
+		return slices.Contains(s.Tags, disposableTag) && s.Time.Before(o.Run.CreatedAt.AsTime())
+	})
+	return &api.BackupWork{Remaining: remaining}, err
 }

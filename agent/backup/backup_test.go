@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"orch/engine/api"
 	"orch/internal/restic"
 	"orch/internal/restic/restictest"
@@ -81,6 +83,34 @@ func TestBackupsHaveTheDataFromBetweenTheirCommands(t *testing.T) {
 	if w := h.succeeds(o); len(w.Remaining) != 3 || slices.Contains(w.Remaining, ids[0]) {
 		t.Errorf("after the loss of %s, the repository is said to have %q", ids[0], w.Remaining)
 	}
+}
+
+func TestARepositoryIsOnlyDeletedWithEarlierDisposableSnapshots(t *testing.T) {
+	restictest.Need(t)
+	t.Parallel()
+	h := newHost(t, nil)
+	h.check(os.Mkdir(filepath.Join(h.dir, restic.ProbePath), 0o700))
+	url := filepath.Join(h.dir, "volumes/pr-1/data")
+	backUp := func(isDisposable bool) *api.BackupWork {
+		o := h.newOrder(&api.BackupSpec{Consistency: api.ConsistencyLive})
+		o.Repository.Url, o.Run.Disposable = url, isDisposable
+		return h.succeeds(o)
+	}
+	leaves := func(want int, at *timestamppb.Timestamp, forget ...string) {
+		t.Helper()
+		o := h.newOrder(&api.BackupSpec{})
+		o.Run.Kind, o.Run.DeletesRepository, o.Run.CreatedAt, o.Run.Forget = api.RunForget, true, at, forget
+		o.Repository.Url = url
+		remaining := h.succeeds(o).Remaining
+		if _, err := os.Stat(o.Repository.Url); len(remaining) != want || (err == nil) != (want > 0) {
+			t.Errorf("%q remain, want %d; the repository: %v", remaining, want, err)
+		}
+	}
+	permanent := backUp(false)
+	backUp(true)
+	leaves(2, timestamppb.Now())
+	leaves(1, &timestamppb.Timestamp{}, permanent.Snapshot)
+	leaves(0, timestamppb.Now())
 }
 
 func TestABackupThatStopsItsTaskSurvivesARestartAtEachStep(t *testing.T) {

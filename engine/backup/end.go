@@ -125,6 +125,9 @@ func (p *pass) succeed(s *subject, run *api.BackupRun) {
 		c.Put = p.checked(run)
 	case api.RunForget:
 		c.Delete = filter(s.backups, func(b *api.Backup) bool { return slices.Contains(run.Forget, b.Id) })
+		if run.DeletesRepository {
+			c.DeleteRuns = s.disposableRuns(run.Target)
+		}
 	default: // the operation or the rollout that waits for it reads its work
 	}
 	p.propose(c)
@@ -157,7 +160,7 @@ func (p *pass) backupOf(s *subject, run *api.BackupRun) *api.Backup {
 		NodeName: run.NodeName, Runtime: p.v.Volume(run.VolumeKey).GetRuntime(), Generation: run.Generation,
 		Release: p.v.Stack(api.StackOfSubject(s.id)).GetRelease(), Index: w.Index, Spec: run.Spec, By: run.By,
 		Size: w.Size, Files: w.Files, Added: w.Added, Took: w.Took, Paused: w.Paused, Root: w.Root,
-		Allocated: w.Allocated, Corrupt: corruptAfter(run),
+		Allocated: w.Allocated, Corrupt: corruptAfter(run), Disposable: run.Disposable,
 	}
 }
 
@@ -176,7 +179,8 @@ func (p *pass) checked(run *api.BackupRun) []*api.Backup {
 
 // trim deletes the ended runs of a subject that nobody needs any more.
 func (p *pass) trim(s *subject) {
-	isOrphan := len(s.tracks)+len(s.backups) == 0 && len(p.v.Copies(s.id)) == 0
+	isOrphan := len(s.tracks)+len(s.backups) == 0 && len(p.v.Copies(s.id)) == 0 &&
+		!slices.ContainsFunc(s.ended, (*api.BackupRun).GetDisposable)
 	seen := map[[3]string]int{}
 	old := filter(s.ended, func(run *api.BackupRun) bool {
 		key := [3]string{run.Kind, run.Target, run.Copy}

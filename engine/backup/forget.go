@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,15 +17,20 @@ const (
 	forgetUnseen = 24 * time.Hour
 )
 
-// scheduleForget starts the runs that remove the expired backups of a subject from their targets.
+// scheduleForget starts the runs that remove the expired backups of a subject from their targets, and the
+// repositories that are no longer needed.
 func (p *pass) scheduleForget(s *subject) {
 	expired := filter(s.backups, func(b *api.Backup) bool { return b.ExpiredAt != nil })
-	if len(expired) == 0 || p.leap != 0 || !p.reached(heldUntil(p.v)) {
+	if len(expired) == 0 && !s.isOrphaned(p.v) || !p.reached(heldUntil(p.v)) {
+		return
+	}
+	if p.leap != 0 {
+		p.awaitsState = true // nothing else has a stack that is gone looked at again
 		return
 	}
 	for _, target := range p.v.BackupTargets() {
 		there := filter(expired, func(b *api.Backup) bool { return b.Target == target.Name })
-		if len(there) == 0 {
+		if len(there)+len(s.disposableRuns(target.Name)) == 0 {
 			continue
 		}
 		run := newRun(p.v, s, api.RunForget, target.Name, "", nil, p.now)
@@ -36,8 +42,11 @@ func (p *pass) scheduleForget(s *subject) {
 		if !p.reached(due) || s.rival(run) != nil || slices.ContainsFunc(s.open, IsQueued) {
 			continue
 		}
-		if run.Forget = p.removable(there); len(run.Forget) > 0 {
-			run.NodeName = s.forgetter(p.v, there[0], last)
+		if len(there) > 0 {
+			run.Forget = p.removable(there)
+		}
+		if run.DeletesRepository = p.deletesRepository(s, run); run.DeletesRepository || len(run.Forget) > 0 {
+			run.NodeName = s.forgetter(p.v, cmp.Or(there...), last)
 			p.startScheduled(s, run)
 		}
 	}
@@ -57,7 +66,7 @@ func (p *pass) removable(expired []*api.Backup) (ids []string) {
 }
 
 // forgetter returns the name of the node that removes a backup, or "" for the leader. A node that has the volume is
-// preferred, as it knows the repository's password anyway.
+// preferred, as it knows the repository's password anyway. b may be nil.
 func (s *subject) forgetter(v state.View, b *api.Backup, last *api.BackupRun) string {
 	if s.isCluster() {
 		return ""
@@ -66,7 +75,7 @@ func (s *subject) forgetter(v state.View, b *api.Backup, last *api.BackupRun) st
 	for _, row := range filter(v.Copies(s.id), isCurrent) {
 		candidates = append(candidates, v.Node(row.NodeId))
 	}
-	candidates = append(append(candidates, v.NodeNamed(b.NodeName)), v.Engines()...)
+	candidates = append(append(candidates, v.NodeNamed(b.GetNodeName())), v.Engines()...)
 	able := filter(candidates, func(n *api.Node) bool { return nodeObstacle(n, "") == nil })
 	if len(able) == 0 {
 		able = filter(v.Nodes(), func(n *api.Node) bool { return nodeObstacle(n, "") == nil })
@@ -79,5 +88,10 @@ func (s *subject) forgetter(v state.View, b *api.Backup, last *api.BackupRun) st
 	if len(able) > 0 {
 		return able[0].Name
 	}
-	return b.NodeName
+	return b.GetNodeName()
+}
+
+// keepsFailing reports whether a run, which may be nil, is at least the third in a row to fail.
+func keepsFailing(run *api.BackupRun) bool {
+	return run.GetOutcome() == api.OutcomeFailed && run.Failures >= 2
 }

@@ -191,6 +191,7 @@ func (p *pass) plan(s *subject) {
 		p.scheduleCheck(t)
 		p.scheduleLoad(t)
 	}
+	p.expireOrphans(s)
 	p.scheduleForget(s)
 	p.trim(s)
 }

@@ -22,9 +22,9 @@ func (p *pass) redate(s *subject) bool {
 	c := &api.ChangeBackups{}
 	var times, deadlines []*timestamppb.Timestamp
 	for _, b := range s.backups {
-		if isFuture(b.TakenAt) || isFuture(b.ExpiredAt) || isFuture(b.Check.GetAt()) {
+		if isFuture(b.TakenAt) || isFuture(b.ExpiredAt) || isFuture(b.Check.GetAt()) || isFuture(b.OrphanedAt) {
 			b = proto.CloneOf(b)
-			c.Put, times = append(c.Put, b), append(times, b.TakenAt, b.ExpiredAt, b.Check.GetAt())
+			c.Put, times = append(c.Put, b), append(times, b.TakenAt, b.ExpiredAt, b.Check.GetAt(), b.OrphanedAt)
 		}
 	}
 	for _, run := range slices.Concat(s.open, s.ended) {

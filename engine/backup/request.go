@@ -23,7 +23,7 @@ func refuse(kind state.RefusalKind, format string, args ...any) error {
 func find(v state.View, id string) (*subject, error) {
 	s := load(v, id)
 	switch {
-	case len(s.tracks)+len(s.open) > 0:
+	case len(s.tracks)+len(s.open)+len(s.stuckDeletions(v)) > 0:
 		return s, nil
 	case s.isCluster():
 		return nil, refuse(state.NotFound, "the cluster has no backup target; add one with `orch backup target add`")

@@ -49,6 +49,9 @@ func (p *pass) expire(t *track, made *api.Backup) (expired []*api.Backup) {
 	all := slices.Concat([]*api.Backup{made}, t.usable)
 	kept := retained(all, t.spec.Keep, p.now)
 	for i, b := range all {
+		if made.Disposable && !b.Disposable { // a backup that will expire replaces none that is permanent
+			continue
+		}
 		if !kept[b] && !t.isRead(b) && (!t.isCluster() || i >= keptStates) {
 			expired = append(expired, expiredAt(b, p.now))
 		}

@@ -47,7 +47,7 @@ func (s *subject) statuses(v state.View, now time.Time) (all []*api.BackupStatus
 	for _, t := range s.tracks {
 		all = append(all, t.status(v, now))
 	}
-	return all
+	return append(all, s.stuckDeletions(v)...)
 }
 
 func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
@@ -62,7 +62,9 @@ func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 		}
 	}
 	if t.spec == nil {
-		st.Target = t.usable[0].Target
+		if st.Target = t.usable[0].Target; t.isOrphaned(v) && !v.IsRehearsal() {
+			st.Problem, st.Advice = t.fate()
+		}
 		return st
 	}
 	if st.Target = t.spec.Target; v.IsRehearsal() {
@@ -158,7 +160,7 @@ func (t *track) neglect(v state.View, now time.Time) (problem, advice string) {
 	}
 	// The target fills up if this goes on.
 	last := t.lastLike(&api.BackupRun{Kind: api.RunForget, Target: t.spec.Target})
-	if last.GetOutcome() == api.OutcomeFailed && last.Failures >= 2 {
+	if keepsFailing(last) {
 		return "old backups cannot be removed: " + phrase.Reason(last), "fix the cause; orch tries again every hour"
 	}
 	return "", ""

@@ -124,8 +124,10 @@ func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *a
 	if proto.Size(w.Root)+proto.Size(w.Damage) > maxWorkDetails {
 		w.Snapshot, w.Root, w.Damage, w.Error = "", nil, nil, "the node's report is too large"
 	}
-	// Backups that the list lacks are given up, so a part of it would be worse than none.
-	if !slices.Contains(w.Remaining, w.Snapshot) || slices.ContainsFunc(w.Remaining, isInvalidID) {
+	// After a backup, those that the list lacks are given up, so a part of it would be worse than none.
+	if run.DeletesRepository {
+		w.Remaining = slices.DeleteFunc(w.Remaining[:min(len(w.Remaining), maxRemaining)], isInvalidID)
+	} else if !slices.Contains(w.Remaining, w.Snapshot) || slices.ContainsFunc(w.Remaining, isInvalidID) {
 		w.Remaining = nil
 	} else if len(w.Remaining) > maxRemaining {
 		w.Snapshot, w.Remaining = "", nil

@@ -174,7 +174,8 @@ func (w *writer) changeBackups(c *api.ChangeBackups) error {
 		switch {
 		case b.GetSubject() == "" || b.Id == "":
 			return refuse(Invalid, "a backup needs a subject and an id")
-		case w.Backup(b.Subject, b.Id).GetEpoch() != b.Epoch, w.BackupTarget(b.Target) == nil:
+		case w.Backup(b.Subject, b.Id).GetEpoch() != b.Epoch, w.BackupTarget(b.Target) == nil,
+			b.OrphanedAt != nil && w.Stack(api.StackOfSubject(b.Subject)) != nil:
 			return stale(b.Subject)
 		}
 		b = proto.CloneOf(b)
@@ -193,6 +194,9 @@ func (w *writer) changeBackups(c *api.ChangeBackups) error {
 		run.Epoch = w.index
 		if run.CreatedAt == nil {
 			run.CreatedAt = w.now
+		}
+		if w.BackupRun(run.Subject, run.Id).GetVolumeKey() == "" {
+			run.Disposable = w.isDisposableRun(run)
 		}
 		w.put(backupRunTable, run)
 		w.noteWriters(run)

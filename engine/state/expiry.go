@@ -95,3 +95,35 @@ func (w *writer) trashPreviewVolumes(st *api.Stack) {
 		})
 	}
 }
+
+// disposesBackups is the command set since which the backups of a stack with a ttl are disposable.
+const disposesBackups = 12
+
+// isDisposableRun reports whether a run that starts now backs up data that is to go with its stack.
+func (w *writer) isDisposableRun(run *api.BackupRun) bool {
+	row := w.Volume(run.VolumeKey)
+	return w.set >= disposesBackups && run.Kind == api.RunBackup && row != nil && isOwn(row) &&
+		w.Stack(row.Stack()).GetExpiresAt() != nil
+}
+
+// reclaimBackups stops the countdown of the disposable backups of a stack that gets a release. Without a ttl, they
+// become permanent. The new epochs refuse an expiry that was decided before.
+func (w *writer) reclaimBackups(st *api.Stack) {
+	prefix, hasTTL := api.VolumeID(st.Name, ""), st.ExpiresAt != nil
+	for _, b := range list[*api.Backup](w.View, backupTable, prefix) {
+		if b.Disposable && (!hasTTL || b.OrphanedAt != nil) {
+			b = proto.CloneOf(b)
+			b.Disposable, b.OrphanedAt, b.Epoch = hasTTL, nil, w.index
+			w.put(backupTable, b)
+		}
+	}
+	for _, run := range list[*api.BackupRun](w.View, backupRunTable, prefix) {
+		if run.Disposable && !hasTTL {
+			run = proto.CloneOf(run)
+			if run.Disposable = false; run.Open() { // the epochs of ended runs are their order
+				run.Epoch = w.index
+			}
+			w.put(backupRunTable, run)
+		}
+	}
+}

@@ -2,11 +2,13 @@ package render
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/state"
 	"orch/internal/span"
 )
 
@@ -18,12 +20,17 @@ func Deadline(t *timestamppb.Timestamp) string {
 	return t.AsTime().Format("2006-01-02 15:04 UTC")
 }
 
-// plannedDeadline returns a sentence about the deadline that a stack would get now, or "" if it has no ttl.
+// plannedDeadline describes the deadline that a stack would get now and its consequences, or is "" without a ttl.
 func plannedDeadline(s *api.StackSpec, now time.Time) string {
 	if s.GetTtl() == nil {
 		return ""
 	}
 	ttl := s.Ttl.AsDuration()
-	return fmt.Sprintf("The stack expires %s after its newest release: at %s if it is deployed now.",
+	text := fmt.Sprintf("The stack expires %s after its newest release: at %s if it is deployed now.",
 		span.Format(ttl), Deadline(timestamppb.New(now.Add(ttl))))
+	if slices.ContainsFunc(s.Volumes, func(v *api.VolumeSpec) bool { return !v.External }) {
+		text += fmt.Sprintf("\nIts own volumes, their backups and its generated secrets are deleted %s after it "+
+			"expires or is removed.", span.Format(state.TrashFor))
+	}
+	return text
 }

@@ -99,7 +99,7 @@ func backupButtons(s *api.BackupStatus, statuses []*api.BackupStatus) (all []but
 	} else if s.Copy != "" {
 		run["node"], verify["backup"] = s.Node, s.Last.GetId()
 	}
-	if s.State != api.BackupOff {
+	if s.State != api.BackupOff && (s.Spec != nil || s.Count > 0) { // or only its deletion is left
 		all = append(all, button{Label: "Back up now", Action: "run-backup", Fields: run})
 	}
 	if s.Count > 0 {

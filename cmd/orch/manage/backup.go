@@ -224,7 +224,9 @@ func backupRm() *cobra.Command {
 		Use: "rm {STACK/VOLUME | cluster} [ID...]", Short: "Delete backups",
 		Long: `Delete backups of a volume, whatever its playbook says to keep. Only an admin
 may do that. Backups outlive their volume and their stack until they are deleted
-with --all. Asks for confirmation; without a terminal, it needs --yes.`,
+with --all, unless the stack had a ttl. Once a stack is gone, a repository is
+deleted with its last backup. Asks for confirmation; without a terminal, it
+needs --yes.`,
 		Example: "  orch backup rm shop/data 3f2a91c0\n  orch backup rm old/data --all",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := subjectArg(cmd, args[:min(len(args), 1)]); err != nil || all == (len(args) == 1) {

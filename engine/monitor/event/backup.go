@@ -56,6 +56,9 @@ func runEvents(before, run *api.BackupRun) []*api.Event {
 		return event("failed", what+" failed: "+why)
 	case run.Outcome == api.OutcomeFailed: // a type of its own, so that retries don't flood the webhooks
 		return event("failed_again", fmt.Sprintf("%s failed %d times in a row: %s", what, run.Failures+1, why))
+	case run.DeletesRepository && len(run.Work.GetRemaining()) > 0:
+		return event("kept", fmt.Sprintf("the folder %s stays on %q, because it has backups that this cluster has no "+
+			"record of; delete it there if nobody needs them", api.RepositoryPath(run.Subject), run.Target))
 	case len(run.Work.GetRemaining()) > 0:
 		return append(damaged, event("lost", fmt.Sprintf("%s succeeded, but the target has lost earlier backups; "+
 			"`orch backup ls %s` lists those that are left", what, run.Subject))...)

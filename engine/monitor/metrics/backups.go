@@ -27,7 +27,7 @@ var (
 
 func (c *Cluster) backups(out samples, now time.Time) {
 	for _, st := range backup.Statuses(c.View, now, "") {
-		if st.State == api.BackupOff { // its age only grows, and nobody should be alerted to that
+		if st.State == api.BackupOff || st.Spec == nil { // its age only grows, and nobody should be alerted to that
 			continue
 		}
 		labels := []string{api.StackOfSubject(st.Subject), st.Subject, st.Copy, st.Target}
