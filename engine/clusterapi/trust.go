@@ -68,7 +68,7 @@ func (s *Server) loginByCi(
 	if err != nil {
 		return nil, connect.NewError(connect.CodeUnauthenticated, err)
 	}
-	rule, err := cilogin.Match(v.CiRules(), token.Claims, r.CiRule)
+	rule, err := cilogin.Match(v.CiRules(), token, r.CiRule)
 	if err != nil {
 		return nil, connect.NewError(connect.CodePermissionDenied, err)
 	}

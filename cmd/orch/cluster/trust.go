@@ -102,6 +102,9 @@ pull_request_target or issue_comment has the ref of your own branch.`,
 		if err != nil {
 			return cli.Exit(2, "orch: "+err.Error())
 		}
+		for _, text := range cilogin.MisnamedEvents(rule) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+text)
+		}
 		client, err := clients.Connect(cmd.Context())
 		if err != nil {
 			return err

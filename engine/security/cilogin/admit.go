@@ -28,13 +28,16 @@ type Claims map[string]string
 // Token is a verified token.
 type Token struct {
 	Claims Claims
+	// Lists are the claims that are lists, like GitLab's groups_direct. They can't identify a repository or a token.
+	Lists  map[string][]string
 	Expiry time.Time
 }
 
 // Match returns the rule that admits a token. If several do, the job has to choose one by name, so that adding a rule
 // never changes its rights in silence. A refusal names a rule only to that rule's repository, and never has the values
 // that a rule expects, because the logs of jobs may be public.
-func Match(rules []*api.CiRule, c Claims, chosen string) (*api.CiRule, error) {
+func Match(rules []*api.CiRule, t Token, chosen string) (*api.CiRule, error) {
+	c := t.Claims
 	var admitting []*api.CiRule
 	var names, refusals []string
 	stranger := fmt.Errorf("no trust rule is for the token's claim iss, %q", c["iss"])
@@ -47,7 +50,7 @@ func Match(rules []*api.CiRule, c Claims, chosen string) (*api.CiRule, error) {
 		if c[p.Repository] != r.Claims[p.Repository] || p.isFork(c) || chosen != "" && r.Name != chosen {
 			continue
 		}
-		if wrong := p.mismatches(r, c); len(wrong) > 0 {
+		if wrong := p.mismatches(r, t); len(wrong) > 0 {
 			refusals = append(refusals,
 				fmt.Sprintf("trust rule %q doesn't admit %s", r.Name, strings.Join(wrong, ", ")))
 		} else {
@@ -88,11 +91,14 @@ func (p Provider) refuseRepository(c Claims, chosen string) error {
 	}
 }
 
-// mismatches describes the claims of a token that a rule doesn't admit.
-func (p Provider) mismatches(r *api.CiRule, c Claims) (wrong []string) {
+// mismatches describes the claims of a token that a rule doesn't admit. A list needs one element that matches.
+func (p Provider) mismatches(r *api.CiRule, t Token) (wrong []string) {
 	for _, name := range slices.Sorted(maps.Keys(r.Claims)) {
-		got, want := c[name], r.Claims[name]
-		switch {
+		got, want := t.Claims[name], r.Claims[name]
+		switch list, isList := t.Lists[name]; {
+		case slices.ContainsFunc(list, func(element string) bool { return matches(want, element) }):
+		case isList: // a user's groups don't belong in a log that may be public
+			wrong = append(wrong, "any element of the claim "+name)
 		case got == "":
 			wrong = append(wrong, "a token without the claim "+name)
 		case name == p.Event && slices.Contains(strings.Split(want, ","), got):

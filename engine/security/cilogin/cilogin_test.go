@@ -60,6 +60,9 @@ func TestInvalidRules(t *testing.T) {
 		draft("gitlab", "", "project_id=1 ref=main"):                    "same for a branch and a tag",
 		draft("gitlab", "http://gitlab.example.com", "project_id=1"):    "invalid issuer",
 		draft("gitlab", "gitlab.example.com", "project_id=1"):           "invalid issuer",
+
+		draft("github", "", "repository_id=1 event_name=merge_request_event"): "--event pull_request",
+		draft("gitlab", "", "project_id=1 pipeline_source=pull_request"):      "--event merge_request_event",
 	} {
 		_, err := cilogin.Complete(r)
 		require.ErrorContains(t, err, want, "%v", r)
@@ -108,6 +111,11 @@ func TestWhichJobsAreAdmitted(t *testing.T) {
 		{lab, changes{"job_project_id": nil}, ""},
 		{lab + "ref_path=refs/heads/main", request(changes{}), "the claim pipeline_source"},
 		{lab, changes{"pipeline_source": "parent_pipeline"}, "the claim pipeline_source"},
+		{lab + "pipeline_source=push,pull_request", nil, ""},
+		{lab + "groups_direct=acme/ops", changes{"groups_direct": []string{"dev", "acme/ops"}}, ""},
+		{lab + "groups_direct=acme/*", changes{"groups_direct": []string{"dev", "acme/ops"}}, ""},
+		{lab + "groups_direct=a*s", changes{"groups_direct": []string{"acme", "ops"}}, "any element of the claim"},
+		{lab + "groups_direct=*", changes{"groups_direct": []any{"", nil, changes{}}}, "any element of the claim"},
 		{merges, request(changes{}), ""},
 		{merges, request(changes{"project_id": "21"}), "from a fork"},
 		{merges, request(changes{"job_project_id": "21"}), "from a fork"},
@@ -119,7 +127,7 @@ func TestWhichJobsAreAdmitted(t *testing.T) {
 		rules := []*api.CiRule{rule(t, name, ci.Issuer, c.claims)}
 		token, err := cilogin.Verify(t.Context(), rules, audience, ci.Token(audience, c.job))
 		require.NoError(t, err)
-		if _, err = cilogin.Match(rules, token.Claims, ""); c.refusal == "" {
+		if _, err = cilogin.Match(rules, token, ""); c.refusal == "" {
 			require.NoError(t, err, "%v", c)
 		} else {
 			require.ErrorContains(t, err, c.refusal, "%v", c)
@@ -135,24 +143,24 @@ func TestSeveralRules(t *testing.T) {
 	job := cilogin.Claims{
 		"iss": "https://a.test", "repository_id": "74", "ref": "refs/heads/main", "event_name": "push",
 	}
-	_, err := cilogin.Match(rules, job, "")
+	_, err := cilogin.Match(rules, cilogin.Token{Claims: job}, "")
 	require.ErrorContains(t, err, "several trust rules admit this job (production, previews)")
-	got, err := cilogin.Match(rules, job, "production")
+	got, err := cilogin.Match(rules, cilogin.Token{Claims: job}, "production")
 	require.NoError(t, err)
 	require.Same(t, main, got)
 
 	job["ref"] = "refs/heads/topic"
-	_, err = cilogin.Match(rules, job, "production")
+	_, err = cilogin.Match(rules, cilogin.Token{Claims: job}, "production")
 	require.ErrorContains(t, err, `"production" doesn't admit the claim ref`)
 	require.NotContains(t, err.Error(), "main")
 
 	// Ids are only unique for their issuer, and a stranger learns nothing, not even whether a rule exists.
 	job["repository_id"] = "75"
-	_, err = cilogin.Match(rules, job, "")
+	_, err = cilogin.Match(rules, cilogin.Token{Claims: job}, "")
 	require.EqualError(t, err,
 		"no trust rule admits the claim repository_id = \"75\": an admin can add one with `orch cluster trust add`")
 	for _, name := range []string{"production", "unknown"} {
-		_, err = cilogin.Match(rules, job, name)
+		_, err = cilogin.Match(rules, cilogin.Token{Claims: job}, name)
 		require.EqualError(t, err, `no trust rule named "`+name+`" admits the claim repository_id = "75"`)
 	}
 }

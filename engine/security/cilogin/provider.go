@@ -17,7 +17,10 @@ type Provider struct {
 	// runs the code of its ref.
 	Events []string
 
-	run func(Claims) *api.CiRun
+	// misnamed maps events that it doesn't have, mostly the other provider's, to its own. Other unknown events are
+	// accepted, because providers add new ones.
+	misnamed map[string]string
+	run      func(Claims) *api.CiRun
 }
 
 // ProviderOf returns the provider with a name. The claims are documented in
@@ -29,11 +32,21 @@ func ProviderOf(name string) (Provider, error) {
 		return Provider{
 			Issuer: "https://token.actions.githubusercontent.com", Repository: "repository_id", Ref: "ref",
 			Event: "event_name", Events: []string{"push", "schedule", "workflow_dispatch"}, run: githubRun,
+			misnamed: map[string]string{
+				"merge_request_event": "pull_request", "merge_request": "pull_request", "web": "workflow_dispatch",
+				"external_pull_request_event": "pull_request", "api": "workflow_dispatch",
+				"trigger": "repository_dispatch", "pipeline": "workflow_run", "parent_pipeline": "workflow_run",
+			},
 		}, nil
 	case api.CiGitLab:
 		return Provider{
 			Issuer: "https://gitlab.com", Repository: "project_id", Ref: "ref_path",
 			Event: "pipeline_source", Events: []string{"push", "schedule", "web"}, run: gitlabRun,
+			misnamed: map[string]string{
+				"pull_request": "merge_request_event", "pull_request_target": "merge_request_event",
+				"merge_request": "merge_request_event", "merge_group": "merge_request_event", "release": "push",
+				"workflow_dispatch": "web", "repository_dispatch": "trigger", "workflow_run": "pipeline",
+			},
 		}, nil
 	}
 	return Provider{}, fmt.Errorf("the CI provider is github or gitlab, not %q", name)

@@ -50,7 +50,21 @@ func Complete(given *api.CiRule) (*api.CiRule, error) {
 	if err := cmp.Or(checkIssuer(r.Issuer), checkRights(r)); err != nil {
 		return nil, err
 	}
+	if wrong := MisnamedEvents(r); len(wrong) == len(strings.Split(r.Claims[p.Event], ",")) {
+		return nil, errors.New("the rule would admit no job: " + strings.Join(wrong, "; "))
+	}
 	return r, nil
+}
+
+// MisnamedEvents describes each event of a rule that its provider knows by another name.
+func MisnamedEvents(r *api.CiRule) (wrong []string) {
+	p, _ := ProviderOf(r.Provider) // an unknown one has no events
+	for event := range strings.SplitSeq(r.Claims[p.Event], ",") {
+		if own := p.misnamed[event]; own != "" {
+			wrong = append(wrong, fmt.Sprintf("%s has no event %s (did you mean --event %s?)", r.Provider, event, own))
+		}
+	}
+	return wrong
 }
 
 func (p Provider) checkClaim(name string, all map[string]string) error {

@@ -24,11 +24,11 @@ const issuerTimeout = 10 * time.Second
 // Verify checks that the issuer of one of the rules has signed a token for the audience alone, and that the token is
 // valid now. It contacts no other server than that issuer.
 func Verify(ctx context.Context, rules []*api.CiRule, audience, raw string) (Token, error) {
-	c, err := parse(raw)
+	token, err := parse(raw)
 	if err != nil {
 		return Token{}, err
 	}
-	issuer := c["iss"]
+	issuer := token.Claims["iss"]
 	if !slices.ContainsFunc(rules, func(r *api.CiRule) bool { return r.Issuer == issuer }) {
 		return Token{}, fmt.Errorf("no trust rule is for the token's claim iss, %.200q: an admin can add one with "+
 			"`orch cluster trust add --issuer`", issuer)
@@ -53,41 +53,56 @@ func Verify(ctx context.Context, rules []*api.CiRule, audience, raw string) (Tok
 	case !slices.Equal(t.Audience, []string{audience}): // any other audience could use the token here
 		return Token{}, fmt.Errorf("the token's claim aud is %q, but it must be only the ci_audience of this "+
 			"cluster's login file", strings.Join(t.Audience, ", "))
-	case c["jti"] == "":
+	case token.Claims["jti"] == "":
 		return Token{}, errors.New("the token lacks the claim jti, without which it could be used twice")
 	}
-	return Token{Claims: c, Expiry: t.Expiry}, nil
+	token.Expiry = t.Expiry
+	return token, nil
 }
 
 // parse returns the claims of a JSON Web Token (RFC 7519) without verifying them.
-func parse(raw string) (Claims, error) {
+func parse(raw string) (Token, error) {
 	malformed := errors.New("the CI token is not a JSON Web Token")
 	// Only the compact form may pass: the verifier would read another payload from a signature in JSON.
 	parts := strings.Split(raw, ".")
 	var decoded [3][]byte
 	if len(parts) != len(decoded) {
-		return nil, malformed
+		return Token{}, malformed
 	}
 	for i, part := range parts {
 		var err error
 		if decoded[i], err = base64.RawURLEncoding.DecodeString(part); err != nil {
-			return nil, malformed
+			return Token{}, malformed
 		}
 	}
 	var all map[string]any
 	d := json.NewDecoder(bytes.NewReader(decoded[1]))
 	d.UseNumber() // a float64 would round large ids
 	if err := d.Decode(&all); err != nil {
-		return nil, malformed
+		return Token{}, malformed
 	}
-	c := Claims{}
+	t := Token{Claims: Claims{}, Lists: map[string][]string{}}
 	for name, value := range all {
-		switch value.(type) {
-		case string, json.Number, bool:
-			c[name] = fmt.Sprint(value)
+		if list, ok := value.([]any); ok {
+			t.Lists[name] = nil
+			for _, element := range list {
+				if isScalar(element) && element != "" {
+					t.Lists[name] = append(t.Lists[name], fmt.Sprint(element))
+				}
+			}
+		} else if isScalar(value) {
+			t.Claims[name] = fmt.Sprint(value)
 		}
 	}
-	return c, nil
+	return t, nil
+}
+
+func isScalar(value any) bool {
+	switch value.(type) {
+	case string, json.Number, bool:
+		return true
+	}
+	return false
 }
 
 // onlyOrigin is a transport that refuses other servers, to which a redirect or the issuer's jwks_uri may lead.
