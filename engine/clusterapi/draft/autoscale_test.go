@@ -30,6 +30,8 @@ func TestNoReleaseSetsTheCountOfAutoscale(t *testing.T) {
 
 	d, err := h.autoscaled(1, "v2")
 	require.NoError(t, err)
+	d.counted, err = h.b.declaredCounts(t.Context(), "app")
+	require.NoError(t, err)
 	require.Empty(t, d.Reverts(h.b.View(), h.Now), "another first count is not an operator's scale")
 }
 

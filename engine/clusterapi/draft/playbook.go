@@ -42,12 +42,21 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrEvaluator, err)
 	}
-	if req.Keep {
-		keepScales(b.View(), stack)
+	counted, err := b.declaredCounts(ctx, stack.Name)
+	if errors.As(err, &mistake) {
+		warnings = append(warnings, "warning: the stack's previous playbook can no longer be evaluated, so replica "+
+			"counts that operators have set may be reverted; `orch service scale` sets them again")
+	} else if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrEvaluator, err)
+	}
+	if req.Keep && counted != nil {
+		for _, kept := range scaled(b.View(), counted, stack) {
+			kept.service.Replicas = kept.replicas
+		}
 	}
 	d := &Draft{bundle: bundle, Warnings: warnings, plannedHash: req.SpecHash, newContent: true,
 		pins: func(string) bool { return true }, planned: req.Images, given: req.Secrets,
-		built: req.Builds, onlyPlan: onlyPlan,
+		built: req.Builds, onlyPlan: onlyPlan, counted: counted,
 		Release: &api.Release{Stack: stack.Name, BundleHash: bundle.Hash, ParamsJson: params, Spec: stack},
 	}
 	if d.Release.Source, err = givenSource(req.Source); err != nil {

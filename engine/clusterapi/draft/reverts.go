@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -27,11 +28,26 @@ func deployed(v state.View, stack string, causes ...*api.Phrase) *api.Release {
 	return nil
 }
 
+// declaredCounts returns the newest release that a playbook has made, with that playbook's own replica counts, or nil.
+// After --keep, only another evaluation shows them. If that fails, it returns the error with the newest other release.
+func (b *Builder) declaredCounts(ctx context.Context, stack string) (*api.Release, error) {
+	v := b.View()
+	last, plain := deployed(v, stack, phrase.Run, phrase.RunKeep), deployed(v, stack, phrase.Run)
+	if last == plain {
+		return plain, nil
+	}
+	s, _, err := b.Evaluator.Evaluate(ctx, v.Bundle(last.BundleHash), last.ParamsJson)
+	if err != nil {
+		return plain, err
+	}
+	return &api.Release{Stack: stack, Number: last.Number, Spec: s}, nil
+}
+
 // Reverts returns the operators' changes since the newest `orch run` that the draft would undo:
 // scaled services, rollbacks, removed services, and parameters that are no longer given.
 func (d *Draft) Reverts(v state.View, now time.Time) []string {
 	next := d.Release
-	last, counted := deployed(v, next.Stack, phrase.Run, phrase.RunKeep), deployed(v, next.Stack, phrase.Run)
+	last := deployed(v, next.Stack, phrase.Run, phrase.RunKeep)
 	if last == nil || len(d.Changes) == 0 {
 		return nil
 	}
@@ -51,8 +67,8 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 			note(phrase.Cause(r), r)
 		}
 	}
-	if counted != nil {
-		for _, s := range scaled(v, counted, next.Spec) {
+	if d.counted != nil {
+		for _, s := range scaled(v, d.counted, next.Spec) {
 			note(fmt.Sprintf("%s=%d", s.service.Name, s.replicas), s.by)
 		}
 	}
@@ -101,8 +117,8 @@ type scale struct {
 	by       *api.Release
 }
 
-// scaled returns the services whose count an operator changed after last, and for which s declares
-// the same count as last.
+// scaled returns the services whose count an operator has changed from the one in last, and for which s
+// declares the same count as last.
 func scaled(v state.View, last *api.Release, s *api.StackSpec) []scale {
 	var all []scale
 	for _, svc := range s.GetServices() {
@@ -116,7 +132,10 @@ func scaled(v state.View, last *api.Release, s *api.StackSpec) []scale {
 			continue // `replicas` is only its first count
 		}
 		for _, r := range v.Releases(last.Stack) {
-			if r.Number > last.Number && count(r, svc.Name) == now.Spec.Replicas {
+			if r.Number >= last.Number && count(r, svc.Name) == now.Spec.Replicas {
+				for count(v.Release(r.Stack, r.Number-1), svc.Name) == now.Spec.Replicas { // --keep has carried it on
+					r = v.Release(r.Stack, r.Number-1)
+				}
 				all = append(all, scale{svc, now.Spec.Replicas, r})
 				break
 			}
@@ -152,15 +171,6 @@ func keepParams(v state.View, stack, given string) (string, error) {
 	maps.Copy(all, params(&api.Release{ParamsJson: given}))
 	b, err := json.Marshal(all)
 	return string(b), err
-}
-
-// keepScales sets the replica counts that operators have changed since the last `orch run`.
-func keepScales(v state.View, s *api.StackSpec) {
-	if last := deployed(v, s.Name, phrase.Run); last != nil {
-		for _, kept := range scaled(v, last, s) {
-			kept.service.Replicas = kept.replicas
-		}
-	}
 }
 
 // Amendments returns what operators did to a stack since it was last deployed from a playbook, oldest first.
