@@ -316,6 +316,7 @@ func (p *planner) request(pl planned, t *api.Task) (r schedule.Request) {
 	if a := pl.plan.Near[t.SlotId]; a.Node != "" && (r.Pin == "" || r.Loose) {
 		r.Pin, r.PinWhy, r.Loose = a.Node, phrase.Quote(a.Slot), false
 	}
+	p.keepPlace(&r)
 	return r
 }
 

@@ -110,10 +110,15 @@ func count(m map[string]map[string]int, key, node string) {
 func (p *placer) prepare(c *candidate, r Request) {
 	p.countService(r.Service.Id)
 	c.mine, c.slots = p.perService[r.Service.Id][c.Id], p.perSlot[r.Service.Id][c.Id]
-	cpus, memory := spec.Reserved(r.Spec)
-	if cpus > 0 || memory > 0 || r.Spec.GetGpus() != "" || len(r.Spec.GetHostPorts()) > 0 {
+	if TakesRoom(r.Spec) {
 		p.measure(c)
 	}
+}
+
+// TakesRoom reports whether a task reserves anything on its node.
+func TakesRoom(t *api.TaskSpec) bool {
+	cpus, memory := spec.Reserved(t)
+	return cpus > 0 || memory > 0 || t.GetGpus() != "" || len(t.GetHostPorts()) > 0
 }
 
 // measure adds what the tasks on a node reserve, once.

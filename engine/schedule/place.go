@@ -43,11 +43,15 @@ type Request struct {
 	Volumes    []string // external volumes that must be on the node
 	Elsewhere  bool     // only a node whose host hasn't kept this version from starting
 	Tolerant   bool     // the node of Pin will do although it is drained or paused
+	Fallback   string   // id of a node that will do although it is drained or paused, if no other one fits
 	// Forget is the time up to which failures of the version on a node don't count. Later ones break ties.
 	Forget time.Time
 	// Wary makes the nodes with such failures the last choice.
 	Wary bool
 }
+
+// IsTied reports whether only the node of Pin will do.
+func (r Request) IsTied() bool { return r.Pin != "" && !r.Loose }
 
 // Decision is the answer to the request at the same position: a node, or the reason why no node
 // fits. If both are set, the node has room once Request.Before has stopped, and the reason is why
@@ -90,12 +94,27 @@ func Place(c Cluster, requests []Request) []Decision {
 		from = to
 	}
 	for i, r := range requests {
+		if out[i].Node == "" && r.Fallback != "" {
+			out[i] = p.fallBack(r, out[i])
+		}
 		if out[i].Node == "" && r.Before != nil {
 			r.Instead, r.InsteadSpec = r.Before, r.BeforeSpec
 			out[i].Node = p.one(r).Node
 		}
 	}
 	return out
+}
+
+// fallBack places a refused request on its fallback, unless it has to run with tasks that were placed elsewhere.
+func (p *placer) fallBack(r Request, refused Decision) Decision {
+	if r.Together != nil && cmp.Or(p.joined[r.Together.ID], r.Fallback) != r.Fallback {
+		return refused
+	}
+	r.Pin, r.Loose, r.Tolerant = r.Fallback, false, true
+	if d := p.one(r); d.Node != "" {
+		return d
+	}
+	return refused
 }
 
 // alike reports whether two requests differ in nothing that a filter or a score depends on.

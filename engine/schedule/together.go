@@ -34,7 +34,7 @@ func (p *placer) one(r Request) (out Decision) {
 	}
 	suits := with.constraints(r)
 	switch {
-	case r.Pin != "" && !r.Loose:
+	case r.IsTied():
 		try(r)
 	case r.Pin != "" && !p.hasHostFault(r, r.Pin) && try(r, suits):
 	default:

@@ -106,6 +106,7 @@ func (w *writer) setScale(m *api.SetScale) error {
 // changeScale records a change in a copy of a service's row.
 func (w *writer) changeScale(svc *api.Service, c *api.ScaleChange) {
 	c.At = w.now
+	w.noteSleepNode(svc, c)
 	pinned := c.Kind == api.ScalePin || c.Kind == api.ScaleBounds && svc.Scale.GetPinned()
 	changes := svc.Scale.GetChanges()
 	changes = slices.Clip(changes[max(len(changes)+1-maxScaleChanges, 0):])

@@ -23,7 +23,7 @@ func usersOn(v state.View, stack, node string) map[string]*user {
 	for _, svc := range v.ServicesOf(stack) {
 		for _, t := range prototypes(v, svc, node) {
 			u := &user{svc: svc, task: t}
-			bound := lastNode(v, t.SlotId) == node
+			bound := lastNode(v, t.SlotId) == node || wakesNearAnchor(v, svc)
 			for _, d := range v.TaskData(t) {
 				id := api.VolumeID(stack, d.Name)
 				if row := v.CopyOn(id, node); row != nil && (bound || belongsTo(v, row, t.SlotId)) {
@@ -49,6 +49,11 @@ func usersOn(v state.View, stack, node string) map[string]*user {
 		}
 	}
 	return users
+}
+
+// wakesNearAnchor reports whether a service is asleep, and will wake wherever the one that it is near is by then.
+func wakesNearAnchor(v state.View, svc *api.Service) bool {
+	return state.IsAsleep(svc) && svc.Spec.GetPlacement().GetNear() != "" && len(v.DataOf(svc.Id, svc.Version)) == 0
 }
 
 // lastNode returns the id of the node on which a slot runs or ran, or "". Its next task may be waiting for one.

@@ -1,0 +1,47 @@
+package state
+
+import (
+	"slices"
+
+	"orch/engine/api"
+)
+
+// recordsSleepNode is the command set since which a service that falls asleep records where it ran.
+const recordsSleepNode = 12
+
+func isSleep(c *api.ScaleChange) bool {
+	return c.To == 0 && (c.Kind == api.ScaleSleep || c.Kind == api.ScalePolicy)
+}
+
+// noteSleepNode sets the node of a change that puts a service to sleep, since its tasks will be deleted.
+func (w *writer) noteSleepNode(svc *api.Service, c *api.ScaleChange) {
+	if w.set < recordsSleepNode || !isSleep(c) {
+		return
+	}
+	for t := range w.EachTaskOf(svc.Id) {
+		if Wanted(t) && t.NodeId != "" {
+			c.NodeId = t.NodeId
+			return
+		}
+	}
+}
+
+// LastSleep returns the change with which a service last fell asleep, and the one that then woke it. Either may be nil.
+func LastSleep(svc *api.Service) (sleep, wake *api.ScaleChange) {
+	for _, c := range slices.Backward(svc.GetScale().GetChanges()) {
+		if isSleep(c) {
+			return c, wake
+		}
+		if c.To > 0 {
+			wake = c
+		}
+	}
+	return nil, nil
+}
+
+// PlacedSince returns the tasks of a service that have a node, except for what is left from before a sleep.
+func (v View) PlacedSince(service string, sleep *api.ScaleChange) []*api.Task {
+	return slices.DeleteFunc(v.TasksOf(service), func(t *api.Task) bool {
+		return t.NodeId == "" || !Wanted(t) && !t.CreatedAt.AsTime().After(sleep.At.AsTime())
+	})
+}
