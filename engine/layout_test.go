@@ -76,7 +76,7 @@ var may = map[string][]string{
 	"engine/control": {
 		"engine/api", "engine/spec", "engine/state", "engine/control/reconcile", "engine/control/rollout",
 		"engine/control/release", "engine/schedule", "engine/control/loop", "engine/volume/operation",
-		"engine/volume/place",
+		"engine/volume/place", "engine/volume", "internal/shellwords",
 	},
 	"engine/volume/volumesnapshot": {"engine/api", "engine/spec", "engine/state"},
 	"engine/control/loop":          {"engine/api", "engine/state"},
@@ -187,7 +187,7 @@ var may = map[string][]string{
 	"engine/monitor/alert": {"engine/api", "engine/control/loop", "engine/control/rollout", "engine/state"},
 	"engine/monitor/event": {
 		"engine/api", "engine/certs", "engine/control/rollout", "engine/spec", "engine/state", "engine/volume",
-		"engine/backup",
+		"engine/backup", "engine/control", "engine/control/status",
 	},
 	"engine/monitor/metrics": {"engine/api", "engine/state", "engine/control/status", "engine/volume", "engine/backup"},
 	"engine/monitor/trace":   {"engine/api", "engine/control/rollout", "engine/state"},
@@ -223,6 +223,7 @@ var may = map[string][]string{
 		"engine/security/cilogin",
 	},
 	"engine/clusterapi/draft": {
+		"engine/control", "engine/schedule", // whether sleeping services can still wake
 		"engine/volume/volumesnapshot",
 		"engine/security/ca", "engine/security/registry", "engine/security/access",
 		"engine/security/confine", "engine/security/grants", "engine/security/outbound",
@@ -412,6 +413,8 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/control/status":        nil,
 	"engine/volume/place":          nil,
 	"engine/control/data.go":       nil,
+	"engine/control/next_start.go": nil,
+	"engine/control/sleep.go":      nil,
 	"engine/control/pass.go":       nil,
 	"engine/volume/operation":      nil,
 	"engine/backup":                nil,

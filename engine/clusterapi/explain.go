@@ -40,7 +40,7 @@ func (s *Server) Explain(
 		return nil, notFound(v, "service", id)
 	}
 	out := &api.Explanation{
-		Service: svc.Id, Status: status.Service(v, svc, now), Dependencies: reconcile.Dependencies(v, svc, now),
+		Service: svc.Id, Status: serviceStatus(v, svc, now), Dependencies: reconcile.Dependencies(v, svc, now),
 	}
 	notes := notesOf(v, v.VolumesOf(svc.Stack))
 	if slot != nil {

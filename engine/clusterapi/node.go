@@ -171,6 +171,11 @@ func (s *Server) mayRetire(v state.View, n *api.Node) error {
 			"node %q is up and not drained: run `orch node drain %[1]s --volumes --wait` first; --force removes it "+
 				"immediately and stops its tasks", n.Name))
 	}
+	if id := sleeperOn(v, n); id != "" {
+		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
+			"service %s is asleep, and can only wake on node %q: let another node fit it, and run "+
+				"`orch node drain %[2]s --volumes --wait`; --force removes the node anyway", id, n.Name))
+	}
 	isItsEngine := func(e *api.EngineStatus) bool { return e.NodeId == n.Id }
 	if n.Role == api.RoleEngine || slices.ContainsFunc(s.Engines.Engines(), isItsEngine) {
 		// A removed host stops at once, but the other engines may need its vote to go on without it.

@@ -76,7 +76,7 @@ func unconfirmed(d *draft.Draft) *api.ApplyResponse {
 func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[api.ApplyResponse], error) {
 	out := &api.ApplyResponse{
 		Stack: d.Release.Stack, Release: d.Base, Changes: d.Changes, Images: d.Images,
-		Warnings: slices.Concat(d.Warnings, d.Broken), Stopped: d.KeepStopped, Volumes: d.Volumes,
+		Warnings: slices.Concat(s.drafts().Warnings(ctx, d), d.Broken), Stopped: d.KeepStopped, Volumes: d.Volumes,
 		Pace: d.Release.Pace,
 	}
 	if v := s.Store.View(); !d.IsNeeded(v) && !d.IsRetry(v) && !d.IsRenewal() {

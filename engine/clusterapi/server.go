@@ -206,8 +206,9 @@ func (s *Server) stacks(only string) []*api.StackStatus {
 		if only == "" || only == st.Name {
 			stack := status.Stack(v, st.Name, now)
 			for _, svc := range stack.Services {
-				if svc.Converged {
-					svc.OnlyNode = schedule.OnlyNode(v, v.Service(spec.ServiceID(st.Name, svc.Name)), now)
+				row := v.Service(spec.ServiceID(st.Name, svc.Name))
+				if withNextStart(v, row, svc, now).Converged {
+					svc.OnlyNode = schedule.OnlyNode(v, row, now)
 				}
 			}
 			all = append(all, stack)
@@ -259,7 +260,7 @@ func (s *Server) InspectService(
 		return nil, notFound(v, "service", r.Msg.Service)
 	}
 	out := &api.InspectServiceResponse{
-		Service: svc, Status: status.Service(v, svc, time.Now()), Slots: v.SlotsOf(svc.Id),
+		Service: svc, Status: serviceStatus(v, svc, time.Now()), Slots: v.SlotsOf(svc.Id),
 		Tasks: v.TasksOf(svc.Id), Rollouts: v.RolloutsOf(svc.Id),
 	}
 	addMissingGrants(ctx, v, out)

@@ -96,6 +96,10 @@ func rowStatus(v state.View, row *api.Volume, h *api.HostVolume) *api.VolumeStat
 		Condition: d.Condition, Problem: d.Problem, Advice: d.Advice,
 		Unpinned: v.DeclarationOf(row) == state.Unpinned,
 	}
+	x.Asleep = slices.ContainsFunc(x.Slots, func(id string) bool {
+		svc := v.Service(v.Slot(id).GetServiceId())
+		return state.IsAsleep(svc) && !v.Idle(svc)
+	})
 	if h != nil {
 		x.Place, x.Size = h.Place, h.Size
 	}

@@ -78,7 +78,7 @@ const (
 // error once that has ended.
 func Ahead(
 	ctx context.Context, v state.View, p *api.PutRelease, s rollout.Strategy, now time.Time,
-) (rollouts []*api.PlannedRollout, tasks []*api.PlannedTask, err error) {
+) (rollouts []*api.PlannedRollout, tasks []*api.PlannedTask, after state.View, err error) {
 	w := flawless(v, s, now)
 	stack := p.Release.Stack
 	made, down := map[string]*api.PlannedTask{}, map[string]bool{}
@@ -90,17 +90,17 @@ func Ahead(
 		return ctx.Err()
 	})
 	if err := w.PushImages(p.Release.Spec); err != nil {
-		return nil, nil, err
+		return nil, nil, v, err
 	}
 	r, err := w.Propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: p}})
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, v, err
 	}
 	hasEnded := func(v state.View) bool { return v.Release(stack, r.Release).GetOutcome() != "" }
 	if err := w.runUntil(ctx, stack, hasEnded); err != nil {
-		return nil, nil, err
+		return nil, nil, v, err
 	}
-	after := w.State.View()
+	after = w.State.View()
 	for _, svc := range after.ServicesOf(stack) {
 		if ro := after.Rollout(svc.RolloutId); ro != nil && ro.Release == r.Release {
 			p := planned(after, ro, w.Now)
@@ -112,7 +112,7 @@ func Ahead(
 		tasks = append(tasks, t)
 	}
 	slices.SortFunc(tasks, func(a, b *api.PlannedTask) int { return state.CompareSlots(a.Slot, b.Slot) })
-	return rollouts, tasks, nil
+	return rollouts, tasks, after, nil
 }
 
 // planOnly has the leader plan only for those services of a stack that have changed, and sets Committed.

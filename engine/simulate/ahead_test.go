@@ -40,7 +40,7 @@ func TestAheadWithAutoscale(t *testing.T) {
 			BaseRelease: 1, Release: &api.Release{Stack: next.Name, Spec: next},
 			Versions: map[string]string{"web": spec.Version(next.Services[0].Task)},
 		}
-		rollouts, tasks, err := simulate.Ahead(t.Context(), w.State.View(), put, simtest.Rolling{}, w.Now)
+		rollouts, tasks, _, err := simulate.Ahead(t.Context(), w.State.View(), put, simtest.Rolling{}, w.Now)
 		if err != nil || len(rollouts) != 1 || rollouts[0].Outcome != api.OutcomeSucceeded || len(tasks) != want {
 			t.Errorf("with %d tasks: %v, %v, %v", count, rollouts, tasks, err)
 		}
@@ -70,7 +70,7 @@ func TestAheadNamesWhatGoesDown(t *testing.T) {
 			BaseRelease: 1, Release: &api.Release{Stack: next.Name, Spec: next},
 			Versions: map[string]string{"web": spec.Version(next.Services[0].Task)},
 		}
-		rollouts, _, err := simulate.Ahead(t.Context(), w.State.View(), put, simtest.Rolling{}, w.Now)
+		rollouts, _, _, err := simulate.Ahead(t.Context(), w.State.View(), put, simtest.Rolling{}, w.Now)
 		if err != nil || len(rollouts) != 1 || rollouts[0].Down != c.want {
 			t.Errorf("%+v: %v, %v", c, rollouts, err)
 		}
@@ -98,7 +98,7 @@ func BenchmarkAhead(b *testing.B) {
 				put.Versions[svc.Name] = spec.Version(svc.Task)
 			}
 			for b.Loop() {
-				ops, _, err := simulate.Ahead(b.Context(), w.State.View(), put, simtest.Rolling{}, time.Now())
+				ops, _, _, err := simulate.Ahead(b.Context(), w.State.View(), put, simtest.Rolling{}, time.Now())
 				if err != nil || len(ops) != 1 || ops[0].Outcome != "succeeded" {
 					b.Fatal(err, ops)
 				}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/control"
 	"orch/engine/control/rollout"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -15,7 +16,8 @@ import (
 const lossWithin = 10 * time.Minute
 
 // Loss returns where the tasks of a node, given by name, would go if it were lost now, and after what time the last of
-// them would be ready, if all are ready at once. It takes time in proportion to the cluster's tasks.
+// them would be ready, if all are ready at once. Sleeping services that could no longer wake are listed too.
+// It takes time in proportion to the cluster's tasks.
 func Loss(
 	ctx context.Context, v state.View, node string, s rollout.Strategy, now time.Time,
 ) (tasks []*api.PlannedTask, takes time.Duration, err error) {
@@ -50,6 +52,9 @@ func Loss(
 		}
 		successor.Replaces = t.Id
 		tasks = append(tasks, successor)
+	}
+	for id, problem := range control.Stranded(v, after, w.Now) {
+		tasks = append(tasks, &api.PlannedTask{Slot: state.SlotID(id, v.WakingKey(id)), Reason: problem})
 	}
 	slices.SortFunc(tasks, func(a, b *api.PlannedTask) int { return state.CompareSlots(a.Slot, b.Slot) })
 	return tasks, takes, nil

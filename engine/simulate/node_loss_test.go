@@ -86,7 +86,7 @@ func TestPlannedNode(t *testing.T) {
 	put := &api.PutRelease{
 		Release: &api.Release{Stack: "app", Spec: next}, Versions: map[string]string{"web": "new"}, BaseRelease: 1,
 	}
-	_, tasks, err := simulate.Ahead(t.Context(), w.State.View(), put, w.Strategy, w.Now)
+	_, tasks, _, err := simulate.Ahead(t.Context(), w.State.View(), put, w.Strategy, w.Now)
 	if err != nil || len(tasks) != 1 || tasks[0].Node != "b" {
 		t.Errorf("got %v, %v", tasks, err)
 	}

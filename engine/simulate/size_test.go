@@ -48,7 +48,7 @@ func TestLargeStacksCostLinearly(t *testing.T) {
 			put.Versions[svc.Name] = spec.Version(svc.Task)
 		}
 		plan = testing.AllocsPerRun(1, func() {
-			rollouts, _, err := simulate.Ahead(t.Context(), v, proto.CloneOf(put), simtest.Rolling{}, w.Now)
+			rollouts, _, _, err := simulate.Ahead(t.Context(), v, proto.CloneOf(put), simtest.Rolling{}, w.Now)
 			require.NoError(t, err)
 			require.Len(t, rollouts, services)
 			for _, r := range rollouts {

@@ -108,6 +108,19 @@ func (c Constraint) NeverHolds() string {
 	return ""
 }
 
+// Label returns a label that makes a node satisfy the constraint. The key is empty if there is none, and the value is
+// empty if the label has to be removed.
+func (c Constraint) Label() (key, value string) {
+	for _, t := range c.terms {
+		if key, ok := strings.CutPrefix(t.key, "node.labels."); ok && t.op == "!=" {
+			return key, ""
+		} else if ok {
+			return key, t.values[0]
+		}
+	}
+	return "", ""
+}
+
 // Holds reports whether n satisfies the constraint.
 func (c Constraint) Holds(n *api.Node) bool {
 	return slices.ContainsFunc(c.terms, func(t term) bool { return t.holds(n) })

@@ -129,11 +129,20 @@ func TestDoctor(t *testing.T) {
 		"cluster: its networks could not be checked: timeout": func(p *clusterStatus) {
 			p.networkError = errors.New("timeout")
 		},
+		"node a: it is draining, but tasks stay there for volume shop/files": func(p *clusterStatus) {
+			p.nodes[0].Availability, p.volumes[1].Asleep = api.NodeDrain, true
+		},
+		"service shop/web: it can't wake": func(p *clusterStatus) {
+			web := p.stacks[0].Services[0]
+			web.Warning, web.NextStart = "it can't wake", &api.NextStart{Problem: "it can't wake", Advice: "make room"}
+			p.volumes[0].Asleep = true
+		},
 		"webhook ops: 404": func(p *clusterStatus) { p.webhooks[0].Error = "404" },
 		"volume shop/data: it is gone": func(p *clusterStatus) {
 			p.volumes[0].Problem, p.volumes[0].Advice = "it is gone", "put it back"
 		},
 		"node a: it is draining, but tasks stay there for volume shop/data\n": func(p *clusterStatus) {
+			p.nodes[0].Availability = api.NodeDrain
 			p.undrained = []*api.Task{{SlotId: "shop/db.1", NodeId: "a"}, {SlotId: "shop/job.1", NodeId: "a", Run: 1}}
 			p.volumes[1].Slots = []string{"shop/job.1"}
 		},

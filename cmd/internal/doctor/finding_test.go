@@ -28,7 +28,10 @@ func TestFindingsHaveRemediesAndLinks(t *testing.T) {
 		"engine":    {spoil: func(p *clusterStatus) { p.info.Engines[0].Damage = "torn" }, subject: a},
 		"unfit":     {spoil: func(p *clusterStatus) { p.unfit["a"] = "full" }, subject: a, see: a},
 		"drain": {
-			spoil:   func(p *clusterStatus) { p.undrained = []*api.Task{{SlotId: "shop/db.1", NodeId: "a"}} },
+			spoil: func(p *clusterStatus) {
+				p.nodes[0].Availability = api.NodeDrain
+				p.undrained = []*api.Task{{SlotId: "shop/db.1", NodeId: "a"}}
+			},
 			subject: a, remedy: RemedyActivateNode,
 		},
 		"first release": {

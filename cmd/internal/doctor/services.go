@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"connectrpc.com/connect"
@@ -50,7 +51,11 @@ func (p *clusterStatus) examineService(s *api.StackStatus, svc *api.ServiceStatu
 	service := subject(KindService, id)
 	isFailing := svc.State == api.ServiceFailing || svc.State == api.ServiceFailed
 	isRepeated := hasFailed && svc.Failed && svc.Ready >= svc.Want // its rollout failed, and it serves
-	if outage := status.Outage(s, svc, p.now); outage != "" && !isRepeated {
+	next := svc.NextStart
+	if next.GetProblem() != "" {
+		add(service.finding(CodeServiceUnready, next.Problem, next.Advice).criticalIf(svc.Mode != api.ModeJob).
+			causedBy(p.downNode(func(n *api.Node) bool { return n.Name == next.Node })))
+	} else if outage := status.Outage(s, svc, p.now); outage != "" && !isRepeated {
 		f := service.finding(CodeServiceUnready, outage, "run `orch explain "+id+"`").withLink(service).
 			criticalIf(isFailing || svc.Want > 0 && svc.Ready == 0)
 		tasks, isKnown := p.tasks[id]
@@ -74,12 +79,12 @@ func (p *clusterStatus) examineService(s *api.StackStatus, svc *api.ServiceStatu
 		add(service.finding(CodeServiceOnOneNode, problem, "run `orch rebalance "+s.Stack+"`").
 			withRemedy(RemedyRebalance))
 	}
-	if svc.Warning != "" {
+	if warning := strings.TrimPrefix(strings.TrimPrefix(svc.Warning, next.GetProblem()), "; "); warning != "" {
 		advice := "run `orch service inspect " + id + "`"
 		if svc.Autoscale != nil {
 			advice += ", `orch service scaling " + id + "`"
 		}
-		add(service.finding(CodeServiceWarning, svc.Warning, advice).withLink(service).criticalIf(isFailing))
+		add(service.finding(CodeServiceWarning, warning, advice).withLink(service).criticalIf(isFailing))
 	}
 }
 

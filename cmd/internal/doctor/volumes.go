@@ -81,7 +81,7 @@ func (p *clusterStatus) examineVolumes(add func(Finding)) {
 				holding = append(holding, v.Id)
 			}
 		}
-		if len(holding) > 0 {
+		if len(holding) > 0 && n.Availability == api.NodeDrain {
 			add(node.finding(CodeDrainBlocked, "it is draining, but tasks stay there for "+volumeList(holding),
 				"`orch node drain "+n.Name+" --volumes` moves them; `orch node activate "+n.Name+"` ends the drain").
 				withRemedy(RemedyActivateNode))

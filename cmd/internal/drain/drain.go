@@ -1,4 +1,4 @@
-// Package drain tells which volumes keep a node from being drained. Its functions only depend on their arguments.
+// Package drain tells what keeps a node from being drained. Its functions only depend on their arguments.
 package drain
 
 import (
@@ -18,10 +18,23 @@ func IsLeaving(v *api.VolumeStatus) bool {
 	return v.Row.Busy() && v.Row.Operation.Source != v.Row.Operation.Target
 }
 
-// IsHeldUpBy reports whether a volume keeps one of the tasks on its node. A job's task ends by itself.
+// IsHeldUpBy reports whether a volume keeps a sleeping service or one of the tasks on its node. A job's task ends by
+// itself.
 func IsHeldUpBy(v *api.VolumeStatus, tasks []*api.Task) bool {
-	return !IsLeaving(v) && slices.ContainsFunc(tasks, func(t *api.Task) bool {
+	return !IsLeaving(v) && (v.Asleep || slices.ContainsFunc(tasks, func(t *api.Task) bool {
 		return t.NodeId == v.Row.NodeId && t.Run == 0 && t.Desired != api.TaskDesired_TASK_DESIRED_STOP &&
 			slices.Contains(v.Slots, t.SlotId)
-	})
+	}))
+}
+
+// Sleepers returns the ids of the sleeping services that no other node can take from a node, given by name.
+func Sleepers(stacks []*api.StackStatus, node string) (ids []string) {
+	for _, s := range stacks {
+		for _, svc := range s.Services {
+			if svc.Autoscale != nil && svc.NextStart.GetNode() == node {
+				ids = append(ids, s.Stack+"/"+svc.Name)
+			}
+		}
+	}
+	return ids
 }

@@ -83,6 +83,9 @@ func (s *clusterState) drainEffects(n *api.Node, tasks []*api.Task, volumes *lis
 		add(moving, "can't move, because no other node is active", "")
 	}
 	add(staying, "can't move", "To empty the node, also move these volumes: "+someIDs(tied)+".")
+	if ids := drain.Sleepers(s.stacks, n.Name); len(ids) > 0 {
+		text = append(text, "These sleeping services can't move, and will still wake here: "+someIDs(ids)+".")
+	}
 	add(stopping, "will stop, because global services don't move", "")
 	add(finishing, "will keep running until the job finishes", "")
 	if volumes.err != nil {

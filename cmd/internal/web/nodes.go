@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 
+	"orch/cmd/internal/drain"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
@@ -73,6 +74,9 @@ func (s *clusterState) nodeState(n *api.Node) badge {
 		if t.NodeId == n.Id {
 			return badge{"draining", busy}
 		}
+	}
+	if len(drain.Sleepers(s.stacks, n.Name)) > 0 {
+		return badge{"draining", busy}
 	}
 	return badge{"drained", idle}
 }

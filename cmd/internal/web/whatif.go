@@ -98,7 +98,7 @@ func (s *session) loss(ctx context.Context, node string) (*tree.Element, error) 
 			to = cell{State: badge{"nowhere", bad}, Note: cmp.Or(t.Reason, "it would wait for its node to return")}
 			unplaced++
 		}
-		rows = append(rows, row{strconv.Itoa(i), []cell{{Text: t.Replaces}, to}})
+		rows = append(rows, row{strconv.Itoa(i), []cell{{Text: cmp.Or(t.Replaces, t.Slot)}, to}})
 	}
 	verdict := notice{Tone: good, Title: link{Text: "The cluster would tolerate the loss of " + node}}
 	switch {

@@ -13,6 +13,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/drain"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
@@ -44,7 +45,10 @@ are none. ` + "`orch node activate`" + ` makes the node schedulable again.
 Tasks with volumes on the node stay there by default. --volumes moves the node's
 volumes and their tasks to other nodes, one after the other, as
 ` + "`orch volume move`" + ` does. If it is interrupted, run it again to continue. Without
-it, orch names the volumes that hold up the drain, and --wait fails at once.`,
+it, orch names the volumes that hold up the drain, and --wait fails at once.
+
+A sleeping service counts like a task: if it can't move, it holds up the drain
+and still wakes on the node.`,
 		Example: "  orch node drain n1 --wait\n  orch node drain n1 --volumes --wait",
 		RunE:    clients.WithCluster(o.drain),
 	}
@@ -90,10 +94,10 @@ func waitDrained(cmd *cobra.Command, client clients.Cluster, node string, timeou
 	defer cancel()
 	last, text := "", ""
 	err := cli.WaitUntil(ctx, 200*time.Millisecond, func() bool {
-		r, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{}))
+		left, err := remainingOn(ctx, client, node)
 		switch {
 		case err == nil:
-			if text = remainingTasks(r.Msg, node); text == "" {
+			if text = left; text == "" {
 				return true
 			}
 		case ctx.Err() == nil:
@@ -112,6 +116,25 @@ func waitDrained(cmd *cobra.Command, client clients.Cluster, node string, timeou
 		return cmd.Context().Err()
 	}
 	return cli.Exit(1, fmt.Sprintf("orch: node %s is not drained after %s: %s", node, span.Format(timeout), text))
+}
+
+// remainingOn returns the tasks that are left on a node, or else the sleeping services; "" if there are none.
+func remainingOn(ctx context.Context, client clients.Cluster, node string) (string, error) {
+	tasks, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{}))
+	if err != nil {
+		return "", err
+	}
+	if text := remainingTasks(tasks.Msg, node); text != "" {
+		return text, nil
+	}
+	stacks, err := client.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{}))
+	if err != nil {
+		return "", err
+	}
+	if ids := drain.Sleepers(stacks.Msg.Stacks, node); len(ids) > 0 {
+		return "asleep, and no other node fits: " + strings.Join(ids, ", "), nil
+	}
+	return "", nil
 }
 
 // maxRemaining is how many remaining tasks are named.

@@ -37,12 +37,12 @@ func (b *Builder) simulate(ctx context.Context, d *Draft) (*api.Plan, error) {
 		Images: d.Images, Broken: d.Broken, Volumes: d.Volumes, Builds: d.builds,
 	}
 	if len(d.Changes) > 0 {
-		var err error
 		v := withAdoptions(b.View(), d.Volumes)
-		p.Rollouts, p.Tasks, err = simulate.Ahead(ctx, v, proto.CloneOf(d.put()), b.Strategy, time.Now())
+		rollouts, tasks, after, err := simulate.Ahead(ctx, v, proto.CloneOf(d.put()), b.Strategy, time.Now())
 		if err != nil {
 			return nil, err
 		}
+		p.Rollouts, p.Tasks, p.Warnings = rollouts, tasks, slices.Concat(p.Warnings, stranded(v, after))
 	}
 	p.Hash = planHash(p)
 	return p, nil

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"slices"
+	"time"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -13,6 +14,13 @@ import (
 type Anchor struct {
 	Slot string // "web.1"; empty: the other service has no slot
 	Node string // id of the slot's node; empty: it has none yet
+}
+
+// Anchors returns the Plan.Near that a service would have if its only slot had this key.
+func Anchors(v state.View, svc *api.Service, key string) map[string]Anchor {
+	s := newService(v, svc, state.Everywhere, time.Time{})
+	s.anchored([]string{key})
+	return s.Near
 }
 
 // anchored sets the anchors of the service's slots, by their keys: the wanted ones in order, then those of its surge.

@@ -10,13 +10,13 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// riseTimeout is how long the tasks that autoscale adds may take to become ready before they count as missing.
-const riseTimeout = 2 * time.Minute
+// RiseTimeout is how long the tasks that autoscale adds may take to become ready before they count as missing.
+const RiseTimeout = 2 * time.Minute
 
 // isRising reports whether the tasks that a service lacks are only those that autoscale has just asked for.
 func (s *summary) isRising() bool {
 	isRecentRise := func(c *api.ScaleChange) bool {
-		return c.To > c.From && s.Ready >= c.From && s.now.Sub(c.At.AsTime()) < riseTimeout
+		return c.To > c.From && s.Ready >= c.From && s.now.Sub(c.At.AsTime()) < RiseTimeout
 	}
 	isInTrouble := func(t *api.Task) bool {
 		return state.Wanted(t) && !state.Ready(t) && (t.Failures > 0 || t.Status.GetHostFaultSince() != nil ||

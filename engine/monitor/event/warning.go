@@ -22,6 +22,7 @@ type Warnings struct {
 	reported map[string]time.Time  // by volume and message
 	late     map[string]lateBackup // by backup.Title
 	shared   map[string]time.Time  // when another writer was reported, by target
+	wakes    map[string]time.Time  // the last wake that has succeeded or was reported, by service
 }
 
 const (
@@ -45,7 +46,7 @@ func (w *Warnings) Next(v state.View, now time.Time) (all []*api.Event) {
 		}
 	}
 	w.reported = reported
-	return append(all, append(w.lateBackups(v, now), w.sharedTargets(v, now)...)...)
+	return slices.Concat(all, w.lateBackups(v, now), w.sharedTargets(v, now), w.failedWakes(v, now))
 }
 
 func quorumAtRisk(v state.View) []*api.Event {

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"orch/engine/api"
+	"orch/engine/control"
 	"orch/engine/control/status"
 	"orch/engine/monitor/event"
 	"orch/engine/simulate/simtest"
@@ -31,6 +32,10 @@ func (s *session) scaleCommand(t *testing.T, d *datadriven.TestData, arg func(in
 			line := fmt.Sprintf("%s %s, converged: %t", svc.Name, svc.State, svc.Converged)
 			if problem := status.Outage(all, svc, s.Now) + svc.Warning; problem != "" {
 				line += "; " + problem
+			}
+			v := s.State.View()
+			if next := control.NextStart(v, v.Service(spec.ServiceID(stack, svc.Name)), s.Now); next != nil {
+				line += strings.TrimRight(fmt.Sprintf("\n  on %q; %s; %s", next.Node, next.Problem, next.Advice), "; ")
 			}
 			s.out.WriteString(line + "\n")
 		}

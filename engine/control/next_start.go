@@ -1,0 +1,133 @@
+package control
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/control/reconcile"
+	"orch/engine/schedule"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// NextStart returns what would happen if a service that is asleep or has yet to get a node after waking, or a job
+// between its scheduled runs, needed a task now. It returns nil for other services, and if nothing restricts the task.
+func NextStart(v state.View, svc *api.Service, now time.Time) *api.NextStart {
+	if !isResting(v, svc) {
+		return nil
+	}
+	t := trial{planner: planner{view: v, now: now}, nodes: map[string]string{}}
+	next := t.start(svc)
+	switch {
+	case next.GetProblem() == "":
+	case svc.Spec.Mode == api.ModeJob:
+		next.Problem = "its next run can't start: " + next.Problem
+	default:
+		next.Problem = "it can't wake: " + next.Problem
+	}
+	return next
+}
+
+// Stranded returns the sleeping services that can wake before a change but not after it, with the problem, by id.
+func Stranded(before, after state.View, now time.Time) map[string]string {
+	all := map[string]string{}
+	for _, svc := range after.AutoscaledServices() {
+		if old := before.Service(svc.Id); state.IsAsleep(svc) && old != nil {
+			problem := NextStart(after, svc, now).GetProblem()
+			if problem != "" && NextStart(before, old, now).GetProblem() == "" {
+				all[svc.Id] = problem
+			}
+		}
+	}
+	return all
+}
+
+// isResting reports whether a service is in use although no node has a task of it.
+func isResting(v state.View, svc *api.Service) bool {
+	sleep, _ := state.LastSleep(svc)
+	rests := state.IsAsleep(svc) || sleep != nil && len(v.PlacedSince(svc.Id, sleep)) == 0 ||
+		svc.Spec.GetJob().GetSchedule() != "" && state.ActiveRun(svc) == nil && !v.IsRehearsal()
+	return rests && !v.Idle(svc) &&
+		!slices.ContainsFunc(v.TasksOf(svc.Id), func(t *api.Task) bool { return state.Live(t) && t.NodeId != "" })
+}
+
+// trial places the first task of a resting service, after the tasks of the services that have to wake with it.
+type trial struct {
+	planner
+	placed []schedule.Request
+	nodes  map[string]string // by the id of each service that was visited; empty: it got no task
+}
+
+func (t *trial) start(svc *api.Service) *api.NextStart {
+	if next := t.startNeeds(svc); next != nil {
+		return next
+	}
+	r := t.firstRequest(svc)
+	if h := t.homes[r.Task.Id]; h != nil && h.Wait != nil {
+		return t.withoutData(h)
+	}
+	d := t.try(t.view, r)
+	if d.Node == "" {
+		node, advice := t.advise(r)
+		return &api.NextStart{Node: node, Problem: phrase.Text(d.Reason), Advice: advice}
+	}
+	t.placed, t.nodes[svc.Id] = append(t.placed, r), d.Node
+	if n := t.view.Node(d.Node); r.IsTied() || n.Availability != api.NodeActive {
+		return &api.NextStart{Node: n.Name}
+	}
+	return nil
+}
+
+// startNeeds places the sleeping services that svc needs, also through a job, and returns the first problem or nil.
+func (t *trial) startNeeds(svc *api.Service) (next *api.NextStart) {
+	t.nodes[svc.Id] = ""
+	for _, name := range spec.Needs(svc.Spec) {
+		id := spec.ServiceID(svc.Stack, name)
+		other := t.view.Service(id)
+		switch _, seen := t.nodes[id]; {
+		case seen:
+		case other == nil || other.Removed:
+			next = &api.NextStart{Problem: "it doesn't exist", Advice: "deploy " + id + ", or remove the dependency"}
+		case t.view.Stack(other.Stack).GetStopped():
+			next = &api.NextStart{Problem: "its stack is stopped", Advice: "run `orch stack start " + other.Stack + "`"}
+		case t.view.Idle(other) && name == svc.Spec.GetPlacement().GetNear():
+			next = &api.NextStart{Problem: "it has no task", Advice: "run `orch service scale " + id + "=1`"}
+		case other.Spec.Mode == api.ModeJob:
+			next = t.startNeeds(other)
+		case isResting(t.view, other):
+			next = t.start(other)
+		}
+		if next.GetProblem() != "" {
+			next.Problem = fmt.Sprintf("it needs %s: %s", name, next.Problem)
+			return next
+		}
+	}
+	return nil
+}
+
+// firstRequest returns the request that a pass would make for the first task of a service.
+func (t *trial) firstRequest(svc *api.Service) schedule.Request {
+	key := t.view.WakingKey(svc.Id)
+	slot := state.SlotID(svc.Id, key)
+	near := reconcile.Anchors(t.view, svc, key)
+	if name := svc.Spec.GetPlacement().GetNear(); name != "" && near[slot].Node == "" {
+		near[slot] = reconcile.Anchor{Slot: name, Node: t.nodes[spec.ServiceID(svc.Stack, name)]}
+	}
+	task := &api.Task{Id: state.TaskID(slot, 0), ServiceId: svc.Id, SlotId: slot, Version: svc.Version}
+	r := t.request(planned{svc, &reconcile.Plan{Near: near}}, task)
+	if svc.Spec.Mode == api.ModeJob { // runs take turns, so a lack of room says nothing about the next one
+		r.Spec = proto.CloneOf(r.Spec)
+		r.Spec.Resources, r.Spec.HostPorts, r.Spec.Gpus, r.Spec.Sidecars = nil, nil, "", nil
+	}
+	return r
+}
+
+// try returns the decision on a request that follows the ones placed so far.
+func (t *trial) try(c schedule.Cluster, r schedule.Request) schedule.Decision {
+	return schedule.Place(c, append(slices.Clip(t.placed), r))[len(t.placed)]
+}

@@ -1,0 +1,135 @@
+package control
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/schedule"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+	"orch/engine/volume"
+	"orch/engine/volume/operation"
+	"orch/engine/volume/place"
+	"orch/internal/shellwords"
+)
+
+// withoutData returns the start of a task that would wait for its data.
+func (t *trial) withoutData(h *place.Home) *api.NextStart {
+	next := &api.NextStart{Node: t.view.Node(h.Node).GetName()}
+	if !phrase.IsAboutData(h.Wait) || h.Wait.Code == phrase.AwaitsVolumeOperation("").Code {
+		return next // the wait ends by itself
+	}
+	next.Problem, next.Advice = phrase.Text(h.Wait), "see `orch volume ls`" // these waits name their own commands
+	if h.Row != nil {
+		if d := volume.Diagnose(t.view, h.Row); d.Problem != "" {
+			next.Problem, next.Advice = d.Problem, d.Advice
+		}
+	}
+	return next
+}
+
+// advise returns the node that is closest to fitting a request that no node fits, and what to do.
+func (t *trial) advise(r schedule.Request) (node, advice string) {
+	if h := t.homes[r.Task.Id]; h.IsFixed() {
+		move := operation.MoveRequest{Volume: h.Row.Id, From: h.Node}
+		if _, err := operation.Move(t.view, move, t.now); err == nil {
+			node = t.view.Node(h.Node).GetName()
+			return node, "run `orch volume move " + shellwords.Quote(h.Row.Id) + " --node " + node + "`"
+		}
+	}
+	var best []string
+	for _, n := range t.view.Nodes() {
+		if r.IsTied() && n.Id != r.Pin {
+			continue
+		}
+		if steps := t.repair(n, r); len(steps) > 0 && (best == nil || len(steps) < len(best)) {
+			if node, best = n.Name, steps; len(best) == 1 {
+				break
+			}
+		}
+	}
+	if best == nil {
+		return "", "repair or add a node that can run it (see `orch node ls`), or change what it needs in its playbook"
+	}
+	return node, strings.Join(best, ", then ")
+}
+
+// repair returns the steps after which the scheduler places a request on a node, or nil if it finds none.
+func (t *trial) repair(n *api.Node, r schedule.Request) (steps []string) {
+	c := &repaired{View: t.view, node: proto.CloneOf(n)}
+	if c.node.Status = api.NodeUp; n.Status != api.NodeUp {
+		steps = append(steps, "bring node "+n.Name+" back")
+	}
+	if n.Availability != api.NodeActive && !r.Tolerant && r.Fallback != n.Id {
+		steps = append(steps, "run `orch node activate "+n.Name+"`")
+	}
+	c.node.Labels = map[string]string{}
+	maps.Copy(c.node.Labels, n.Labels)
+	for _, text := range r.Service.Spec.GetPlacement().GetConstraints() {
+		constraint, _ := spec.ParseConstraint(text) // an invalid one has no label
+		if key, value := constraint.Label(); key != "" && !constraint.Holds(c.node) {
+			arg := key + "=" + value
+			if c.node.Labels[key] = value; value == "" {
+				arg = key + "-"
+			}
+			steps = append(steps, "run `orch node label "+n.Name+" "+shellwords.Quote(arg)+"`")
+		}
+	}
+	r.Pin, r.Loose, r.Tolerant, r.Fallback = n.Id, false, true, ""
+	if c.without = t.rivalsOn(n); t.try(c, r).Node == "" {
+		return nil
+	}
+	for _, id := range slices.Clone(c.without) {
+		c.without = c.without[1:]
+		if t.try(c, r).Node == "" {
+			c.without = append(c.without, id)
+			steps = append(steps, "make room on "+n.Name+", for example with `orch service scale "+id+"=0`")
+		}
+	}
+	return steps
+}
+
+// rivalsOn returns the ids of the services that could be scaled down to make room on a node, oldest task first.
+func (t *trial) rivalsOn(n *api.Node) (ids []string) {
+	tasks := t.view.TasksOn(n.Id)
+	slices.SortStableFunc(tasks, func(a, b *api.Task) int { return a.CreatedAt.AsTime().Compare(b.CreatedAt.AsTime()) })
+	for _, task := range tasks {
+		s := t.view.Service(task.ServiceId).GetSpec()
+		if state.Live(task) && s.GetMode() == api.ModeReplicated && !slices.Contains(ids, task.ServiceId) &&
+			schedule.TakesRoom(t.view.Version(task.ServiceId, task.Version).GetTask()) {
+			ids = append(ids, task.ServiceId)
+		}
+	}
+	return ids
+}
+
+// repaired is a cluster in which one node has changed, and some services take no room.
+type repaired struct {
+	state.View
+	node    *api.Node
+	without []string // ids
+}
+
+func (c *repaired) Node(id string) *api.Node {
+	if id == c.node.Id {
+		return c.node
+	}
+	return c.View.Node(id)
+}
+
+func (c *repaired) Nodes() (all []*api.Node) {
+	for _, n := range c.View.Nodes() {
+		all = append(all, c.Node(n.Id))
+	}
+	return all
+}
+
+func (c *repaired) TasksOn(node string) []*api.Task {
+	isGone := func(t *api.Task) bool { return slices.Contains(c.without, t.ServiceId) }
+	return slices.DeleteFunc(c.View.TasksOn(node), isGone)
+}
