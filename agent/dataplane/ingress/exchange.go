@@ -93,7 +93,7 @@ var stale = new(failure)
 
 // ask sends the request and reads the head of the response. kept means that the connection has been idle.
 func (x *exchange) ask(u *upstream, kept bool) *failure {
-	x.out = x.request.write(x.out[:0], x.from)
+	x.out = x.request.write(x.out[:0], &x.route)
 	head := len(x.out)
 	if x.whole {
 		x.out = append(x.out, x.in[:x.request.body.length]...)

@@ -80,9 +80,11 @@ func (to *route) completeHead(r *http.Request, acceptsTrailers bool) {
 	if acceptsTrailers {
 		r.Header.Set("Te", "trailers")
 	}
-	r.Header.Add("X-Forwarded-For", to.from.address)
-	r.Header.Add("X-Forwarded-Host", r.Host)
-	r.Header.Add("X-Forwarded-Proto", to.from.scheme)
+	for i, value := range [...]string{to.from.address, r.Host, to.from.scheme} {
+		if name := clientFields[i]; !to.rule.Reserves([]byte(name)) {
+			r.Header.Set(name, value)
+		}
+	}
 	suppressDefaults(r.Header, "User-Agent")
 	if r.ContentLength < 0 {
 		r.TransferEncoding = []string{"chunked"} // or net/http would drop the trailers of an empty body

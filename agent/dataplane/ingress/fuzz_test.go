@@ -24,7 +24,7 @@ func FuzzRequest(f *testing.F) {
 		if size == 0 || r.parse(b[:size]) != nil {
 			return
 		}
-		out := r.write(nil, client{"192.0.2.1", "http"})
+		out := r.write(nil, &route{from: client{"192.0.2.1", "http"}})
 		if headSize(out, 0) != len(out) || bytes.Count(out, []byte("\n")) != bytes.Count(out, crlf) {
 			t.Fatalf("%q became %q, which isn't one head", b, out)
 		}

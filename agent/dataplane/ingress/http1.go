@@ -22,7 +22,7 @@ type http1 struct {
 	kept    *pool
 	mirror  *mirror
 	handoff *handoffListener // to net/http
-	inner   bool             // clients are the translator's, and send the address of the original client
+	inner   bool             // clients are the translator's, whose requests have passed their rules
 	ended   atomic.Bool      // no new requests
 	active  sync.WaitGroup   // goroutines and open connections
 

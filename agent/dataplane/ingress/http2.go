@@ -127,6 +127,7 @@ func (two *http2) roundTrip(r *http.Request) (*http.Response, error) {
 	target, err := c.to.forward(r.Context(), c)
 	rec := to.record
 	if errors.Is(err, errOnlyHTTP1) {
+		r.Header.Set(schemeField, to.from.scheme)
 		a, err := two.old.RoundTrip(at(r, r.Context(), c.to.name))
 		if err == nil {
 			err = failureIn(a)

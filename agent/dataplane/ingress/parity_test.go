@@ -70,21 +70,36 @@ func TestProtocolsAgreeOnResponses(t *testing.T) {
 	}
 }
 
+func TestRulesReplaceClientFields(t *testing.T) {
+	runOptions(t, option{
+		name:  "request_headers",
+		rules: []*api.Rule{{RequestHeaders: map[string]string{"X-Forwarded-Host": "set.test", "X-Forwarded-For": ""}}},
+		task: func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprint(w, r.Header["X-Forwarded-For"], r.Header["X-Forwarded-Host"], r.Header["X-Forwarded-Proto"])
+		},
+		check: func(_ *testing.T, v *visitor) { v.get("/", "200 [] [set.test] [https]") },
+	})
+}
+
 // Neither a part of a response nor its end waits for anything else.
 func TestResponsesAreNotHeldBack(t *testing.T) {
+	received := make(chan bool)
 	runOptions(t, option{
 		name: "by the rest of the body", rules: []*api.Rule{{}},
 		task: func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Length", "2")
 			_, _ = io.WriteString(w, "a")
 			_ = http.NewResponseController(w).Flush()
-			<-r.Context().Done()
+			if r.Method == http.MethodGet { // not the check for HTTP/2
+				<-received
+			}
 		},
 		check: func(t *testing.T, v *visitor) {
 			a, err := v.Do(v.request(http.MethodGet, "/", nil))
 			require.NoError(t, err)
 			defer a.Body.Close()
 			_, err = io.ReadFull(a.Body, make([]byte, 1))
+			received <- true
 			require.NoError(t, err)
 		},
 	}, option{

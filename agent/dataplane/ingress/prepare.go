@@ -77,6 +77,10 @@ func (r *route) changeRequest(q *incoming) {
 	changeFields(q.fields, r.rule.Requests())
 }
 
+// clientFields tell a task the client's address, the host that it has asked for, and its scheme. A rule that sets or
+// removes one of them takes precedence.
+var clientFields = [...]string{"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
+
 // changeResponse changes the fields of a task's final response. It returns the encoder for the body, which must be
 // released, or nil if the body stays as it is.
 func (r *route) changeResponse(status int, f fieldSet) *encoder {

@@ -138,7 +138,7 @@ func safeMethod(method string) bool {
 }
 
 // write appends the head as the task gets it.
-func (r *request) write(out []byte, from client) []byte {
+func (r *request) write(out []byte, to *route) []byte {
 	out = append(append(out, r.method...), ' ')
 	out = append(append(out, r.target...), " HTTP/1.1\r\nHost: "...)
 	out = append(append(out, r.authority...), crlf...)
@@ -149,13 +149,12 @@ func (r *request) write(out []byte, from client) []byte {
 	if r.upgrades {
 		out = append(append(append(out, "Connection: Upgrade\r\nUpgrade: "...), r.protocol...), crlf...)
 	}
-	if r.isPrepared {
-		return append(out, crlf...)
+	for i, value := range [...][]byte{[]byte(to.from.address), r.authority, []byte(to.from.scheme)} {
+		if name := clientFields[i]; !r.isPrepared && !to.rule.Reserves([]byte(name)) {
+			out = append(append(append(append(out, name...), ": "...), value...), crlf...)
+		}
 	}
-	out = append(append(out, "X-Forwarded-For: "...), from.address...)
-	out = append(append(out, "\r\nX-Forwarded-Host: "...), r.authority...)
-	out = append(append(out, "\r\nX-Forwarded-Proto: "...), from.scheme...)
-	return append(out, "\r\n\r\n"...)
+	return append(out, crlf...)
 }
 
 // withoutEnd returns the fields of a head without the empty line.

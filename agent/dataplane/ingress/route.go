@@ -110,7 +110,8 @@ var errPath = &refusal{
 func (x *exchange) choose(ctx context.Context) *refusal {
 	q := &x.request
 	if x.fixed != nil {
-		x.route = route{to: x.fixed, from: client{scheme: string(q.forwardedProto)}}
+		x.route = route{to: x.fixed, from: client{scheme: q.Get(schemeField)}}
+		q.Del(schemeField)
 		x.limits = x.fixed.translatedLimits()
 		return nil
 	}

@@ -19,6 +19,9 @@ import (
 // errOnlyHTTP1 means that a task only speaks HTTP/1.
 var errOnlyHTTP1 = errors.New("the task speaks HTTP/1 only")
 
+// schemeField tells http1 the scheme of the translator's client, which a sticky cookie depends on. Tasks don't get it.
+const schemeField = "X-Orch-Scheme"
+
 // translator forwards requests to HTTP/1 tasks.
 type translator struct {
 	http.Transport
@@ -48,8 +51,8 @@ func (t *translator) end() {
 	t.http1.end()
 }
 
-// hiddenFields pass net/http under another name. It would add Cache-Control to a response with Pragma, and fail one that
-// announces a forbidden trailer.
+// hiddenFields pass net/http under another name. It would add Cache-Control to a response with Pragma, and fail one
+// that announces a forbidden trailer.
 var hiddenFields = []string{"Pragma", "Trailer"}
 
 const hiddenPrefix = "X-Orch-Hidden-"
