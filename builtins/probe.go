@@ -1,7 +1,6 @@
 package builtins
 
 import (
-	"fmt"
 	"math"
 	"net/url"
 	"strings"
@@ -26,12 +25,7 @@ var webKind = Kind{Name: "url", Stub: "str", read: func(v starlark.Value) (any, 
 	if err != nil {
 		return nil, err
 	}
-	plain := api.ResolveUrls(text.(string), func(u api.Url) string {
-		if u.Scheme == "host" {
-			return u.Service
-		}
-		return fmt.Sprintf("%s://%s:%d", u.Scheme, u.Service, u.Port)
-	})
+	plain := api.ReadableUrls(text.(string))
 	u, err := url.Parse(plain)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, wrongHint(`a URL such as "http://prometheus:9090"`, v,

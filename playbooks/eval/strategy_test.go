@@ -222,7 +222,7 @@ wait_healthy(["web.1"], min_healthy = "4h", during = "22:00-06:00")`,
     r.check(probe.exec(['a', 'b']))`,
 			`check(probe.http("https://x/ping", status = 204))
 analyze(probe.metric("http://p", "q", below = 2, above = 1), interval = "1s", count = 3, fail_limit = 1)
-check(probe.influx("${orch:url:http:influx:8086}", "d", "q", above = -1))
+check(probe.influx("http://influx:8086", "d", "q", above = -1))
 check(probe.exec(["a" "b"]))`, ""},
 		"others": {
 			`r.pause('90s')
@@ -498,7 +498,7 @@ stack("app", services = [web])
 	if err := f.play(&Strategies{}, always); err != nil {
 		t.Fatal(err)
 	}
-	want := "pause(\"1s\")\ncheck(probe.http(\"${orch:url:http:web:80}/7/m/1.0\"))\nsucceed()"
+	want := "pause(\"1s\")\ncheck(probe.http(\"http://web:80/7/m/1.0\"))\nsucceed()"
 	if got := f.text(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

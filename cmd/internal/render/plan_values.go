@@ -27,7 +27,11 @@ func readable(kind string, f *api.FieldChange) *api.FieldChange {
 	if isParams(field) {
 		path = strings.TrimSuffix(path, "_json")
 	}
-	return &api.FieldChange{Path: path, Old: jsonText(f.Old, field), New: jsonText(f.New, field), Origin: f.Origin}
+	from, to := api.ReadableUrls(f.Old), api.ReadableUrls(f.New)
+	if from == to { // a service's url() has replaced the same text, or the reverse
+		from, to = f.Old, f.New
+	}
+	return &api.FieldChange{Path: path, Old: jsonText(from, field), New: jsonText(to, field), Origin: f.Origin}
 }
 
 // fieldAt returns the field at a path in an object of some kind, or nil if only a newer engine knows it.
@@ -56,7 +60,7 @@ func isParams(field protoreflect.FieldDescriptor) bool {
 }
 
 // Params returns parameters in JSON for people: `bake = "6h", count = 2`.
-func Params(text string) string { return jsonText(text, nil) }
+func Params(text string) string { return jsonText(api.ReadableUrls(text), nil) }
 
 // jsonText returns a field's value for people. field may be nil. A text that isn't JSON stays as it is.
 func jsonText(text string, field protoreflect.FieldDescriptor) string {

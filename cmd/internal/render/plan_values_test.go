@@ -12,6 +12,7 @@ func TestPlansShowNoJSON(t *testing.T) {
 	for _, c := range []struct{ path, value, want string }{
 		{"task.stop_grace", `"300s"`, `task.stop_grace: "5m"`},
 		{"task.env[a.stop_grace]", `"300s"`, `task.env[a.stop_grace]: "300s"`},
+		{"task.env[U]", `"${orch:url:http:db:80}/a"`, `task.env[U]: "http://db:80/a"`},
 		{"task.env[A]", `"{\"a\":1}\n\u001b"`, `task.env[A]: "{\"a\":1}\n\x1b"`},
 		{"task.health", `{"command":["a","b"],"startPeriod":"120s"}`,
 			`task.health: command = ["a", "b"], start_period = "2m"`},

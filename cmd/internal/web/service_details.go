@@ -108,12 +108,7 @@ func mountRows(stack string, task *api.TaskSpec) (all []row) {
 // environmentRows returns the variables of a program, and then its sidecars' variables.
 func environmentRows(task *api.TaskSpec, note string) (all []row) {
 	for _, name := range slices.Sorted(maps.Keys(task.GetEnv())) {
-		value := api.ResolveUrls(task.Env[name], func(u api.Url) string {
-			if u.Scheme == "host" {
-				return u.Service
-			}
-			return fmt.Sprintf("%s://%s:%d", u.Scheme, u.Service, u.Port)
-		})
+		value := api.ReadableUrls(task.Env[name])
 		for _, secret := range api.SecretsIn(value) {
 			for _, isForURL := range []bool{false, true} {
 				value = strings.ReplaceAll(value, api.SecretPlaceholder(secret, isForURL), "<secret "+secret+">")

@@ -86,9 +86,7 @@ func ProbeText(p *api.Probe) string {
 	}
 	switch p.GetType() {
 	case api.ProbeHTTP:
-		return api.ResolveUrls(p.Url, func(u api.Url) string {
-			return fmt.Sprintf("%s://%s:%d", u.Scheme, u.Service, u.Port)
-		})
+		return api.ReadableUrls(p.Url)
 	case api.ProbeMetric, api.ProbeInflux, api.ProbeTraffic:
 		return p.Query + bound
 	case api.ProbeCompare:
@@ -103,7 +101,7 @@ func probeCall(p *api.Probe) string {
 	var args []string
 	for _, text := range []string{p.GetUrl(), p.GetDb(), p.GetQuery()} {
 		if text != "" {
-			args = append(args, strconv.Quote(text))
+			args = append(args, strconv.Quote(api.ReadableUrls(text)))
 		}
 	}
 	if len(p.GetCommand()) > 0 {
