@@ -75,7 +75,7 @@ func (p *planner) predecessor(pl planned, t *api.Task) (old *api.Task, settled b
 	if l == nil {
 		l = &living{bySlot: map[string][]*api.Task{}}
 		for _, o := range pl.plan.Tasks {
-			if state.Live(o) {
+			if state.Live(o) && !state.IsLingering(o) {
 				l.bySlot[o.SlotId] = append(l.bySlot[o.SlotId], o)
 				l.leaving = l.leaving || o.Desired == api.TaskDesired_TASK_DESIRED_STOP
 			}

@@ -71,7 +71,7 @@ func Plan(v state.View, services []string, world World, now time.Time) Pass {
 		}
 		p.add(svc, plan)
 	}
-	p.place()
+	p.place(world.Followed)
 	p.takeOtherRows()
 	p.forgetStacks()
 	p.flush(true)
@@ -162,7 +162,7 @@ func (b busy) TasksOf(service string) []*api.Task { return b.tasks[service] }
 
 // place chooses nodes for the tasks of all plans, then for those that should leave theirs, and
 // merges the plans into entries.
-func (p *planner) place() {
+func (p *planner) place(followed state.Followed) {
 	n := 0
 	for _, pl := range p.plans {
 		n += len(pl.plan.Place) + len(pl.plan.Moves)
@@ -220,6 +220,9 @@ func (p *planner) place() {
 				continue
 			}
 			p.decide(p.plans[owner[i]], requests[i], d)
+		}
+		if countPlaced(decisions) < kept && p.view.HasLingering() {
+			p.reclaim(cluster, requests[:kept], followed)
 		}
 	}
 	for _, pl := range p.plans {

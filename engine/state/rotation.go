@@ -88,6 +88,24 @@ func DrainEnd(v View, t *api.Task) time.Time {
 	return t.StopSince.AsTime().Add(v.Version(t.ServiceId, t.Version).GetTask().GetDrain().AsDuration())
 }
 
+// IsLingering reports whether a task that was scaled away is draining beyond its DrainEnd. Nothing may wait for it:
+// others either ignore it or end its drain.
+func IsLingering(t *api.Task) bool {
+	return Live(t) && t.Wait.GetReasonPhrase().GetCode() == phrase.Lingers.Code
+}
+
+// HasLingering reports whether any task IsLingering.
+func (v View) HasLingering() bool { return len(find[*api.Task](v, lingeringTasks, lingering)) > 0 }
+
+const lingering = "lingering"
+
+func lingeringKey(t *api.Task) string {
+	if IsLingering(t) {
+		return lingering
+	}
+	return ""
+}
+
 // putTask writes a task's row. An entry that changes the task's part in the endpoint table becomes
 // its epoch: the change counts once every node has applied that epoch.
 func (w *writer) putTask(old, t *api.Task) {

@@ -58,6 +58,7 @@ var (
 	servicesByNeed     = rows.NewIndex(schema, serviceTable, Needs)
 	servicesByFeature  = rows.NewIndex(schema, serviceTable, featuresOf)
 	tasksByNode        = rows.NewIndex(schema, taskTable, one((*api.Task).GetNodeId))
+	lingeringTasks     = rows.NewIndex(schema, taskTable, one(lingeringKey))
 	volumesByNode      = rows.NewIndex(schema, volumeTable, nodesOfVolume)
 	volumesByPlace     = rows.NewIndex(schema, volumeTable, one(placeOfVolume))
 	volumesByMovedSlot = rows.NewIndex(schema, volumeTable, movedSlots)

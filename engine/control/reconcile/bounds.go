@@ -61,7 +61,7 @@ func (s *service) completed(slot *api.Slot) bool {
 // rotation.
 func (s *service) count(slot string) (living int, serves bool) {
 	for _, t := range s.tasks[slot] {
-		if state.Live(t) && !s.standsBy(t) && !s.away(t) {
+		if state.Live(t) && !s.standsBy(t) && !s.away(t) && !state.IsLingering(t) {
 			living++
 			serves = serves || s.inRotation(t)
 		}

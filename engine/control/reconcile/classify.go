@@ -28,7 +28,7 @@ func (s *service) classify(slot *api.Slot) occupants {
 	successor := s.successor(slot)
 	for _, t := range s.tasks[slot.Id] {
 		switch {
-		case !state.Live(t), s.standsBy(t), s.isAbandoned(t):
+		case !state.Live(t), s.standsBy(t), s.isAbandoned(t), s.isAside(t):
 		case !s.mayStay(slot, t, successor):
 			o.others = append(o.others, t)
 		case o.current == nil:

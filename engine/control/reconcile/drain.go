@@ -21,6 +21,9 @@ func (s *service) drain() {
 				continue
 			}
 			end := state.DrainEnd(s.view, t)
+			if !s.now.Before(end) && s.linger(t) {
+				continue
+			}
 			latest := t.StopSince.AsTime().Add(followWithin)
 			if end.After(latest) {
 				latest = end

@@ -80,7 +80,7 @@ func (s *service) calm(slots []*api.Slot) bool {
 	for _, slot := range slots {
 		n, serves := 0, false
 		for _, t := range s.tasks[slot.Id] {
-			if state.Live(t) {
+			if state.Live(t) && !state.IsLingering(t) {
 				n++
 				serves = serves || s.serving(t)
 			}

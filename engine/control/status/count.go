@@ -86,7 +86,7 @@ func (s *summary) slot(slot *api.Slot, tasks []*api.Task) {
 	}
 	for _, t := range tasks {
 		// A move doesn't disturb a task until it stops it.
-		if !state.Live(t) || state.IsStandby(t) && state.Wanted(latest) {
+		if !state.Live(t) || state.IsLingering(t) && !s.isEnding() || state.IsStandby(t) && state.Wanted(latest) {
 			continue
 		}
 		live++
@@ -119,6 +119,9 @@ func (s *summary) slot(slot *api.Slot, tasks []*api.Task) {
 		s.handsOver(slot, tasks)
 	}
 }
+
+// isEnding reports whether all tasks of the service have to end, even those that linger.
+func (s *summary) isEnding() bool { return s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() }
 
 // explain sets the reason why the service hasn't converged, if a live task is the first to have one.
 func (s *summary) explain(t *api.Task) {

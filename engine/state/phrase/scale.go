@@ -6,6 +6,8 @@ var (
 	ScaleUnneeded   = with0("scale_unneeded", "nothing that depends on it is running")
 	ScaleRequest    = with1[string]("scale_request", "a request arrived at node %s")
 	ScaleNeeded     = with1[string]("scale_needed", "%s needs it")
+	ScaleProbed     = with1[string]("scale_probed", "the scaling policy of %s probes it")
+	ScaleEntered    = with1[string]("scale_entered", "operator %s is connecting to it")
 	ScaleBackup     = with1[string]("scale_backup", "the backup of %s needs it")
 	ScaleOperation  = with1[string]("scale_operation", "the operation on %s needs it")
 	ScaleRelease    = with1[uint64]("scale_release", "release %s has to show that it works")
@@ -15,3 +17,6 @@ var (
 	ScaleReplayed   = with0("scale_replayed", "a request arrived")                   // only in replays
 	ScaleBy         = with1[string]("scale_by", "by %s")
 )
+
+// Lingers is the wait of a task that drains for longer than usual; see state.IsLingering.
+var Lingers = with0("lingers", "scaled away: finishing its last connections and requests")

@@ -1,0 +1,56 @@
+package reconcile
+
+import (
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+const (
+	// maxLinger is how long a task that was only scaled away may take to finish its requests.
+	maxLinger = time.Hour
+	// defaultDrain is what a spec has if its service sets no drain.
+	defaultDrain = 10 * time.Second
+	// lingeringSet is the command set since which all engines know lingering tasks.
+	lingeringSet = 12
+)
+
+// linger extends the drain of a task whose time is over, if it is still busy and in nobody's way. It reports whether it
+// did [scale_down_finishes_requests].
+func (s *service) linger(t *api.Task) bool {
+	end := t.StopSince.AsTime().Add(maxLinger)
+	isBusy := s.followed.InFlight[t.Id] > 0 || state.IsLingering(t) && !s.applied(t) // a new leader has no reports yet
+	if !isBusy || !s.now.Before(end) || !s.isScaledAway(t) || s.isAwaited(t) {
+		return false
+	}
+	if !state.IsLingering(t) {
+		wait := &api.Wait{ReasonPhrase: phrase.Lingers, Since: t.StopSince, Deadline: stamp(end)}
+		s.change(&api.TaskChange{Id: t.Id, Wait: wait})
+	}
+	s.Follows = true
+	s.wakeAt(end)
+	return true
+}
+
+// isScaledAway reports whether a task stops only because the count has fallen, and its service leaves the time to orch.
+func (s *service) isScaledAway(t *api.Task) bool {
+	return s.svc.Spec.Mode == api.ModeReplicated && phrase.Same(t.StopReasonPhrase, phrase.SlotUnwanted) &&
+		t.Version == s.svc.Version && s.svc.Spec.Task.GetDrain().AsDuration() == defaultDrain &&
+		s.view.Cluster().GetVersion() >= lingeringSet
+}
+
+// isAwaited reports whether anything needs a stopping task to end. Only the scheduler knows who needs its room.
+func (s *service) isAwaited(t *api.Task) bool {
+	n, slot := s.node(t.NodeId), s.slot[t.SlotId]
+	return s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() || !s.view.Settled(s.svc) ||
+		n == nil || n.Availability == api.NodeDrain || s.away(t) ||
+		!slot.Removed && s.stopFirst(slot, nil) ||
+		s.svc.Spec.AtMostOne || s.hasData() // operators scale these down in order to have no writer
+}
+
+// isAside reports whether a task lingers, and its slot goes on as if it had ended.
+func (s *service) isAside(t *api.Task) bool {
+	return state.IsLingering(t) && !s.stopFirst(s.slot[t.SlotId], nil)
+}
