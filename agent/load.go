@@ -25,6 +25,11 @@ func (a *Agent) load(ctx context.Context, q *api.LoadQuery) (*api.LoadReport, er
 	for _, t := range a.cpu.Tasks(ofServices(a.worker.Processes(), q.Services)) {
 		report.Tasks = append(report.Tasks, &api.TaskCpu{TaskId: t.TaskId, Seconds: t.CpuSeconds})
 	}
+	for _, id := range q.Services {
+		if a.tunnels.IsEntered(id) {
+			report.Entered = append(report.Entered, id)
+		}
+	}
 	return report, nil
 }
 

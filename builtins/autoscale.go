@@ -37,8 +37,9 @@ var autoscaleFunc = &Func{
 	Params: []Param{
 		{Name: "min", Kind: countKind, Default: "1",
 			Doc: "Lowest number of tasks. With 0, a service with a route or a published port sleeps until a request " +
-				"arrives from outside the cluster, and one that others depend on sleeps and wakes with them. Any " +
-				"other service has no tasks while its policy returns 0."},
+				"arrives from outside the cluster, and one that others depend on sleeps and wakes with them. A " +
+				"policy that follows a probe or the clock also wakes it. " +
+				"Any other service has no tasks while its policy returns 0."},
 		{Name: "max", Kind: countKind, Default: "None",
 			Doc: "Highest number of tasks. Required with requests or policy; otherwise None means min, but at " +
 				"least 1."},
@@ -54,7 +55,8 @@ var autoscaleFunc = &Func{
 		{Name: "sleep_after", Kind: durationKind, Default: "None",
 			Doc: "With min = 0: how long the service must be unused before it sleeps. None means 15m for a service " +
 				"with a route or a published port; any other sleeps as soon as those that depend on it do. " +
-				"Background work and requests from inside the cluster don't count as use."},
+				"`orch exec`, `orch cp` and `orch port-forward` count as use. " +
+				"Background work and requests from inside the cluster don't."},
 		{Name: "warm_up", Kind: durationKind, Default: `"30s"`,
 			Doc: "How long a task must be ready before its CPU time counts in s.cpu()."},
 		{Name: "ignore", Kind: list(textKind), Default: "[]",

@@ -19,6 +19,8 @@ import (
 type Scaling struct {
 	Replay *Replay
 	Input  *api.ScaleInput
+	// During is set to the last hours that the policy has asked about.
+	During string
 }
 
 var _ starlark.HasAttrs = (*Scaling)(nil)
@@ -100,6 +102,7 @@ func (s *Scaling) during(c *call) (starlark.Value, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.During = c.str("hours")
 	now := s.Input.Load.GetUntil().AsTime()
 	return starlark.Bool(h.After(now, 0).Equal(now)), nil
 }

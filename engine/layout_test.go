@@ -154,7 +154,7 @@ var may = map[string][]string{
 		"engine/api", "engine/api/apiconnect", "engine/state", "engine/security/ca", "engine/api/packed", "engine/spec",
 		"engine/control/loop", "engine/volume", "engine/api/resume", "engine/control/scale",
 	},
-	"engine/dispatch/tunnel": {"engine/api"},
+	"engine/dispatch/tunnel": {"engine/api", "engine/api/apiconnect"},
 
 	"engine/image": {
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/security/ca",
@@ -209,7 +209,7 @@ var may = map[string][]string{
 	},
 
 	"engine/clusterapi": {
-		"engine/backup/target",
+		"engine/backup/target", "engine/control/scale",
 		"engine/security/registry", "engine/security/confine",
 		"engine/control/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
 		"engine/security/grants",

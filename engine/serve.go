@@ -67,7 +67,7 @@ func (e *Engine) handlers() {
 		LogSource: e.dispatcher, Nodes: gate, Key: e.key, History: e.history, Version: e.cfg.Version,
 		Enroll: enroll, Engines: e.Member, NodeID: e.id, Tunnels: tunnels, Metrics: exporter.Text,
 		Notify: notify, Condition: e.Member.Condition, Images: e.images, Logger: e.cfg.Logger,
-		Followed: e.dispatcher.Followed, Scaling: e.scaling.Describe,
+		Followed: e.dispatcher.Followed, Scaling: e.scaling.Describe, NoteEntered: e.scaling.NoteEntered,
 	}, compression, onlyLarge, audited, limited,
 		connect.WithInterceptors(clusterapi.Worded{}, clusterapi.NameEngines(e.store.View))))
 	anywhere := &leaderproxy.Forwarder{

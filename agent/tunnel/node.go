@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,6 +40,7 @@ type Node struct {
 	mu   sync.Mutex
 	ctx  context.Context // of Run; nil: it doesn't run
 	work sync.WaitGroup
+	open map[*api.TunnelRequest]bool
 }
 
 const (
@@ -51,7 +53,7 @@ const (
 // Run serves tunnels until ctx ends.
 func (n *Node) Run(ctx context.Context) {
 	n.mu.Lock()
-	n.ctx = ctx
+	n.ctx, n.open = ctx, map[*api.TunnelRequest]bool{}
 	n.mu.Unlock()
 	<-ctx.Done()
 	n.mu.Lock()
@@ -66,7 +68,13 @@ func (n *Node) Join(ctx context.Context, r *api.TunnelRequest) error {
 	n.mu.Lock()
 	own := n.ctx
 	if own != nil {
-		n.work.Go(func() { n.serve(own, r, joined) })
+		n.open[r] = true
+		n.work.Go(func() {
+			n.serve(own, r, joined)
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			delete(n.open, r)
+		})
 	}
 	n.mu.Unlock()
 	if own == nil {
@@ -78,6 +86,18 @@ func (n *Node) Join(ctx context.Context, r *api.TunnelRequest) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// IsEntered reports whether a tunnel is open to a task of a service, given by id.
+func (n *Node) IsEntered(service string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for r := range n.open {
+		if strings.HasPrefix(r.TaskId, service+".") {
+			return true
+		}
+	}
+	return false
 }
 
 // serve serves a tunnel to its end. It sends nil to joined, or why the engine could not be reached.

@@ -24,7 +24,8 @@ func sleeper(s *api.ServiceSpec) *api.ServiceSpec {
 // newScaleDesk runs s/web and s/api, which have autoscale, and s/db, which doesn't.
 func newScaleDesk(t *testing.T) *desk {
 	d := newDesk(t)
-	d.Scaling = new(scaleloop.Loop).Describe
+	loop := new(scaleloop.Loop)
+	d.Scaling, d.NoteEntered = loop.Describe, loop.NoteEntered
 	d.must(stackOf("s", sleeper(container("web")), sleeper(container("api")), container("db")))
 	require.NoError(t, d.world.Advance(time.Hour))
 	return d
@@ -126,7 +127,7 @@ func TestErrorsSayThatAServiceIsAsleep(t *testing.T) {
 	enter := func(target string) error {
 		return errorOf(d.OpenTunnel(t.Context(), connect.NewRequest(&api.OpenTunnelRequest{Target: target})))
 	}
-	for _, target := range []string{"s/web", "s/web.1", "s/web.1#1"} {
+	for _, target := range []string{"s/web.2", "s/web.1#1"} { // waking wouldn't start these
 		require.ErrorContains(t, enter(target), want)
 	}
 	for _, r := range []*api.LogsRequest{
@@ -136,4 +137,24 @@ func TestErrorsSayThatAServiceIsAsleep(t *testing.T) {
 	}
 	require.NoError(t, d.world.SetStack("s", api.StackStop))
 	require.ErrorContains(t, enter("s/web"), "`orch stack start s`")
+}
+
+func TestOnlyThoseWhoMayEnterWakeAService(t *testing.T) {
+	d := newScaleDesk(t)
+	ann, bob := d.caller("ann", api.RoleDeploy, "s"), d.caller("bob", api.RoleDeploy, "other")
+	for _, target := range []string{"s/web", "s/web.1"} {
+		_, err := d.Propose(t.Context(), &api.Command{Kind: &api.Command_SetScale{SetScale: &api.SetScale{
+			ServiceId: "s/web", Change: &api.ScaleChange{Kind: api.ScaleSleep, From: 1},
+		}}})
+		require.NoError(t, err)
+		require.NoError(t, d.world.Advance(time.Hour))
+		request := connect.NewRequest(&api.OpenTunnelRequest{Target: target})
+		err = errorOf(d.OpenTunnel(bob, request))
+		require.Equal(t, connect.CodePermissionDenied, connect.CodeOf(err))
+		require.True(t, state.IsAsleep(d.View().Service("s/web")))
+
+		require.ErrorContains(t, errorOf(d.OpenTunnel(ann, request)), "still waking")
+		woken := state.LastScaleChange(d.View().Service("s/web"))
+		require.Equal(t, "operator ann is connecting to it", phrase.Reason(woken))
+	}
 }

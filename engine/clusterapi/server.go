@@ -91,6 +91,8 @@ type Server struct {
 	Followed func() state.Followed
 	// Scaling returns how the count of a service with autoscale is decided, if asked with the history of its load.
 	Scaling func(svc *api.Service, history bool) *api.GetScalingResponse
+	// NoteEntered keeps a service with autoscale, given by id, awake while an operator opens a tunnel to it.
+	NoteEntered func(service string)
 
 	links     links
 	releasing sync.Mutex // held while a command whose checks depend on other stacks is checked and committed

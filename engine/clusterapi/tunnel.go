@@ -49,11 +49,11 @@ func (s *Server) checkExec(by ca.Identity, start *api.TunnelStart) error {
 		return nil
 	}
 	v := s.Store.View()
-	t, _ := runningTask(v, start.Target) // the leader reports why there is none
-	if t == nil {
-		return nil
+	svc := sleeperOf(v, start.Target)
+	task := svc.GetSpec().GetTask()
+	if t, _ := runningTask(v, start.Target); t != nil { // the leader reports why there is none
+		svc, task = v.Service(t.ServiceId), v.Version(t.ServiceId, t.Version).GetTask()
 	}
-	svc, task := v.Service(t.ServiceId), v.Version(t.ServiceId, t.Version).GetTask()
 	if svc == nil || task == nil {
 		return nil
 	}
@@ -81,6 +81,9 @@ func (s *Server) OpenTunnel(
 	if m.Archive != nil {
 		return s.openArchive(ctx, v, m)
 	}
+	if err := s.wakeFor(ctx, v, m); err != nil {
+		return nil, err
+	}
 	t, err := runningTask(v, m.Target)
 	if err != nil {
 		return nil, err
@@ -91,6 +94,9 @@ func (s *Server) OpenTunnel(
 	}
 	if err := mayEnter(ctx, v, t.ServiceId, v.Version(t.ServiceId, t.Version).GetTask()); err != nil {
 		return nil, err
+	}
+	if v.Service(t.ServiceId).GetSpec().GetAutoscale() != nil {
+		s.NoteEntered(t.ServiceId)
 	}
 	describe := audit.Describe
 	if m.Repeats {

@@ -51,10 +51,11 @@ func (l *loaded) look(r *run) {
 }
 
 // decide commits what the leader decides at a tick.
-func (l *loaded) decide(r *run) (err error) {
+func (l *loaded) decide(r *run, probers scale.Probers) (err error) {
 	if l.at.NotDown != "" && r.State.View().NodesDown() > 0 { // that reason ends with time
 		l.look(r)
 	}
+	l.at.ProbedBy = probers[l.id]
 	reading, warm := l.queue.read(l.latency), 0
 	for _, since := range l.serving {
 		if r.Now.Sub(since) >= l.at.Spec.WarmUp.AsDuration() {
@@ -82,9 +83,11 @@ func (l *loaded) decide(r *run) (err error) {
 // ask runs the policy. It is an error if that fails, except for a probe that has no value in the Play or by its meter.
 func (l *loaded) ask(r *run) (wish scale.Wish, err error) {
 	elapsed, isExcused := r.Now.Sub(r.started), false
-	wish = scale.Ask(l.policy, l.scaler.Input(l.at), r.Play.Strategy, func(p *api.Probe) *api.Sample {
+	wish = scale.Ask(l.policy, l.at, l.scaler.Input(l.at), r.Play.Strategy, func(p *api.Probe) *api.Sample {
 		var s *api.Sample
-		if curve := r.valuesOf(l.name, p); curve != nil {
+		if len(l.serving) == 0 && scale.NeedsOwnTask(l.id, p) {
+			s = &api.Sample{Reason: "the service has no ready task"}
+		} else if curve := r.valuesOf(l.name, p); curve != nil {
 			s = &api.Sample{Reason: "it is supposed to fail"}
 			if value, _ := curve.at(elapsed); !math.IsNaN(value) {
 				s = &api.Sample{Ok: true, Value: &value}

@@ -91,12 +91,18 @@ func (r *run) autoscale() error {
 	if isTick {
 		r.tick = r.Now.Add(api.LoadInterval)
 	}
+	probers := scale.Probers{}
+	for _, l := range r.loaded {
+		if l.at.Spec != nil {
+			probers.Add(r.State.View(), l.id, &l.scaler)
+		}
+	}
 	for _, l := range r.loaded {
 		if l.at.Spec == nil {
 			continue
 		}
 		if isTick {
-			if err := l.decide(r); err != nil {
+			if err := l.decide(r, probers); err != nil {
 				return err
 			}
 		}

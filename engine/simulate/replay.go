@@ -73,7 +73,7 @@ func (r Replay) Run() (Scaled, error) {
 		var wish scale.Wish
 		if at.AsksPolicy() {
 			var err error
-			if wish, err = r.ask(scaler.Input(at), now); err != nil {
+			if wish, err = r.ask(at, scaler.Input(at), now); err != nil {
 				return Scaled{}, fmt.Errorf("cannot replay the load, %s into it: %w", time.Duration(i+1)*interval, err)
 			}
 		}
@@ -85,12 +85,13 @@ func (r Replay) Run() (Scaled, error) {
 }
 
 // ask runs the policy. Before the first value of one of its probes it fails without an error, which keeps the count.
-func (r Replay) ask(in *api.ScaleInput, now time.Time) (wish scale.Wish, err error) {
+func (r Replay) ask(at scale.Situation, in *api.ScaleInput, now time.Time) (wish scale.Wish, err error) {
 	isEarly := false
-	wish = scale.Ask(r.Policy, in, r.Strategy, func(p *api.Probe) *api.Sample {
+	wish = scale.Ask(r.Policy, at, in, r.Strategy, func(p *api.Probe) *api.Sample {
 		key, recorded := scale.ProbeKey(p), []string{}
 		for _, h := range r.Values {
-			if recorded = append(recorded, h.Key); h.Key != key || len(h.Values) != len(h.Times) {
+			its := api.ReadableUrls(h.Key) // an older engine's has placeholders
+			if recorded = append(recorded, its); its != key || len(h.Values) != len(h.Times) {
 				continue
 			}
 			n, found := slices.BinarySearchFunc(h.Times, now, func(a *timestamppb.Timestamp, b time.Time) int {

@@ -82,7 +82,7 @@ func TestPolicies(t *testing.T) {
 		`len([0 for _ in range(1 << 30)])`: "the policy took more than 5000000 steps",
 	} {
 		for _, run := range runners {
-			w := scale.Ask(policyOf(result), loadOf(100, 200, 7), run, measured)
+			w := scale.Ask(policyOf(result), awake, loadOf(100, 200, 7), run, measured)
 			if w.Failed {
 				assert.Contains(t, w.Reason, want, "%s in %T", result, run)
 			} else {
@@ -91,6 +91,9 @@ func TestPolicies(t *testing.T) {
 		}
 	}
 }
+
+// awake is the situation of a service that never sleeps.
+var awake = scale.Situation{Spec: &api.AutoscaleSpec{Min: 1}, Count: 1}
 
 // byRequests returns the policy of autoscale(requests = 70), with a bundle that has the library.
 func byRequests() scale.Policy {
@@ -115,14 +118,14 @@ func TestByRequests(t *testing.T) {
 		"a long queue":    {700, 700, 2800, "12: 700 requests/s at 70 for each task, and 2800 waiting"},
 		"a longest queue": {700, 700, 1e6, "20: 700 requests/s at 70 for each task, and 1000000 waiting"},
 	} {
-		w := scale.Ask(byRequests(), loadOf(c.before, c.now, c.queue), run, nil)
+		w := scale.Ask(byRequests(), awake, loadOf(c.before, c.now, c.queue), run, nil)
 		assert.Equal(t, c.want, fmt.Sprintf("%d: %s", w.Count, w.Reason), name)
 	}
 }
 
 func TestASlowPolicyIsCancelled(t *testing.T) {
 	p := policyOf(`len([1 for _ in range(100000) if "x" * 1000000 == ""])`)
-	w := scale.Ask(p, loadOf(0, 0, 0), &Strategies{MaxTime: time.Nanosecond}, nil)
+	w := scale.Ask(p, awake, loadOf(0, 0, 0), &Strategies{MaxTime: time.Nanosecond}, nil)
 	assert.Contains(t, w.Reason, "the policy took longer than 1ns")
 }
 
@@ -146,7 +149,7 @@ func BenchmarkPolicy(b *testing.B) {
 			run, in := &Strategies{}, loadOf(100, 200, 7)
 			b.ReportAllocs()
 			for b.Loop() {
-				if w := scale.Ask(p, in, run, measured); w.Failed {
+				if w := scale.Ask(p, awake, in, run, measured); w.Failed {
 					require.Fail(b, w.Reason)
 				}
 			}

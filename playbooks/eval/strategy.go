@@ -100,9 +100,10 @@ func (m *strategyModule) call(
 	if q.Alert && err == nil && len(run.Problems) == 0 {
 		return builtins.Verdict(fn, result)
 	}
-	if q.Scale != nil && err == nil && len(run.Problems) == 0 {
+	if s, ok := r.(*builtins.Scaling); ok && err == nil && len(run.Problems) == 0 {
 		var op *api.Op
 		if op, err = builtins.Wish(fn, result); err == nil {
+			op.During = s.During
 			return op, nil
 		}
 	}

@@ -35,6 +35,7 @@ def by_cpu(s, target, window = "1m"):
     """Runs one task for every `target` CPUs that the service uses.
 
     It never returns 0, because a service without tasks uses no CPU and would stay that way.
+    A service that requests or dependents can wake still goes to sleep.
 
     Args:
       s: the service's load; see `orch doc s`.
@@ -62,7 +63,7 @@ def by_queue(s, backlog, target):
 def by_clock(s, counts, otherwise = 0):
     """Sets the count by the day of the week and the time.
 
-    It doesn't keep a service with min = 0 from sleeping when it gets no requests.
+    A count above 0 wakes a service with min = 0, and keeps it awake without requests.
 
     Args:
       s: the service's load; see `orch doc s`.

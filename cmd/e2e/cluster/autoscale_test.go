@@ -35,6 +35,10 @@ func serve(port string) {
 	}
 	fmt.Println("listening")
 	log.Fatal(http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/long" { // it lasts as long as its upload
+			fmt.Println("uploading")
+			_, _ = io.Copy(io.Discard, r.Body)
+		}
 		body := "data"
 		if upstream := os.Getenv("UPSTREAM"); upstream != "" && r.URL.Path != "/health" {
 			body = fetch(upstream)
@@ -106,7 +110,6 @@ func TestSleepWakeAndScaleUp(t *testing.T) {
 		all.Wait()
 	}
 	sleep()
-	f.refused("n1", "service shop/db is asleep", "exec", "shop/db", "true")
 	starts := strings.Count(f.on("n1", "logs", "shop/db"), "listening")
 	request()
 	sleep()
@@ -132,4 +135,78 @@ func TestSleepWakeAndScaleUp(t *testing.T) {
 	e2e.Says(t, f.on("n1", "service", "scaling", "shop/web"),
 		"no requests for 2s", "a request arrived at node n1", "requests/s at 2 for each task")
 	e2e.Says(t, f.on("n1", "service", "scaling", "shop/db"), "shop/web needs it")
+}
+
+const idleWorker = `
+def none(s):
+    return 0
+
+stack("clock", services = [service("idle", command = ["sleep", "60"], update = rollout(monitor = "0s"),
+    replicas = autoscale(min = 0, max = 1, policy = none, down_after = "1s"))])
+`
+
+// A command wakes a service through a follower and keeps it awake under the next leader. A request outlasts the usual
+// drain period of a task that is scaled away.
+func TestScalingInterruptsNoWork(t *testing.T) {
+	f := newFleet(t)
+	program, err := os.Executable()
+	e2e.Must(t, err)
+	published, path := e2e.FreePort(t), filepath.Join(f.dir, "shop.star")
+	playbook := fmt.Sprintf(sleepingShop, program, f.word, servePort, e2e.FreePort(t), e2e.FreePort(t), published)
+	e2e.Must(t, os.WriteFile(path, []byte(playbook), 0o600))
+	clock := filepath.Join(f.dir, "clock.star")
+	e2e.Must(t, os.WriteFile(clock, []byte(idleWorker), 0o600))
+	f.three()
+	lead := f.leader("n1")
+	at := f.other(lead)
+	shows := func(text string, args ...string) {
+		t.Helper()
+		f.eventually("orch shows "+text, func() bool {
+			out, _ := f.try(at, args...) // it fails during an election
+			return strings.Contains(out, text)
+		})
+	}
+	f.on(at, "node", "pause", lead)
+	f.on(at, "run", path)
+	shows("asleep: db, web", "status")
+	f.on(at, "cp", "shop/db:"+path, filepath.Join(f.dir, "copy"))
+	shows("asleep: db, web", "status")
+
+	input, typed, err := os.Pipe()
+	e2e.Must(t, err)
+	defer input.Close()
+	defer typed.Close()
+	command, ended := f.command(at, "exec", "-i", "shop/db", "--", "head", "-n1"), make(chan error, 1)
+	command.Stdin = input
+	go func() { ended <- command.Run() }()
+	shows("head -n1", "events")
+	f.kill(lead)
+	f.start(lead)
+	url := fmt.Sprint("http://127.0.0.1:", published)
+	f.eventually("web responds", func() bool { return fetch(url) == "data" })
+	shows("asleep: web", "status")
+	f.on(at, "run", clock) // db would have followed web long before this service sleeps
+	shows("asleep", "status", "clock")
+	fmt.Fprintln(typed, "done")
+	e2e.Must(t, <-ended)
+	shows("asleep: db, web", "status")
+
+	body, upload := io.Pipe()
+	defer upload.Close()
+	status := make(chan string, 1)
+	f.eventually("web responds", func() bool { return fetch(url) == "data" })
+	go func() {
+		r, err := http.Post(url+"/long", "text/plain", io.MultiReader(strings.NewReader("start"), body))
+		if err != nil {
+			status <- err.Error()
+			return
+		}
+		defer r.Body.Close()
+		status <- r.Status
+	}()
+	shows("uploading", "logs", "shop/web")
+	f.on(at, "service", "scale", "shop/web=0")
+	e2e.Says(t, f.on(at, "ps", "shop/web"), "scaled away")
+	upload.Close()
+	e2e.Says(t, <-status, "200 OK")
 }

@@ -15,8 +15,8 @@ import (
 	"orch/engine/api"
 )
 
-// openTimeout is how long it may take to reach a task. Engines give up earlier, and say why.
-const openTimeout = 30 * time.Second
+// openTimeout is how long it may take to reach a task, which may have to wake. Engines give up earlier, and say why.
+const openTimeout = 150 * time.Second
 
 // Link is an open tunnel to a task.
 type Link struct {

@@ -5,9 +5,10 @@
 //	at := scale.Situate(view, service, now)
 //	scaler.Observe(at, reading, now)
 //	if at.AsksPolicy() {
-//		wish = scale.Ask(scale.PolicyOf(view, service), scaler.Input(at), strategy, probe)
+//		wish = scale.Ask(scale.PolicyOf(view, service), at, scaler.Input(at), strategy, probe)
 //	}
 //	decision := scaler.Decide(at, wish, now)
 //
-// Waking needs no Scaler, as it must not wait for the next interval: see Wakes. The package is pure.
+// Waking for a request or a dependent needs no Scaler, as it must not wait for the next interval: see Wakes. The
+// package is pure.
 package scale

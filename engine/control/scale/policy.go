@@ -36,10 +36,15 @@ type Wish struct {
 	Reason string // the policy's own, or why it failed
 	Failed bool
 	Values map[string]float64 // of its probes, by ProbeKeys
+	// IsExternal is set if it depends on the clock or on a probe, and so may change while the service has no load.
+	IsExternal bool
+	// IsDemand is set if a service that may sleep is to have tasks even without any load.
+	IsDemand bool
+	Probed   []string // ids of the other services that its probes connect to
 }
 
-// Ask runs a policy. Like an alert's function, it is replayed for each probe whose value it needs.
-func Ask(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*api.Probe) *api.Sample) Wish {
+// call runs a policy once. Like an alert's function, it is replayed for each probe whose value it needs.
+func call(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*api.Probe) *api.Sample) Wish {
 	q := rollout.Question{
 		Scale: in, Bundle: p.Bundle, ParamsJson: p.ParamsJSON, Journal: []*api.Op{{Kind: api.OpBegin}},
 		Rollout: &api.Rollout{
@@ -52,7 +57,10 @@ func Ask(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*api.Pro
 		case err != nil:
 			return failure("%v", err)
 		case op.Kind == api.OpSucceed:
-			return Wish{Count: op.Count, Reason: firstLine(op.Reason), Values: probeValues(q.Journal[1:])}
+			return Wish{
+				Count: op.Count, Reason: firstLine(op.Reason), Values: probeValues(q.Journal[1:]),
+				IsExternal: op.During != "",
+			}
 		case op.Kind != api.OpCheck:
 			return failure("it returned no count: %s", cmp.Or(op.Reason, op.Kind))
 		}
@@ -91,6 +99,6 @@ func failure(format string, args ...any) Wish {
 }
 
 func firstLine(text string) string {
-	text, _, _ = strings.Cut(text, "\n")
+	text, _, _ = strings.Cut(api.ReadableUrls(text), "\n")
 	return strings.ToValidUTF8(text[:min(len(text), maxReason)], "")
 }

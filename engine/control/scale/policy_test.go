@@ -67,7 +67,8 @@ func TestAsk(t *testing.T) {
 			scale.Wish{Count: 1, Reason: "a" + strings.Repeat("ä", 199)},
 		},
 	} {
-		got := scale.Ask(scale.Policy{Spec: &api.AutoscaleSpec{}}, &api.ScaleInput{}, c.policy, probe)
+		got := scale.Ask(scale.Policy{Spec: &api.AutoscaleSpec{}}, newDriver().at, &api.ScaleInput{}, c.policy, probe)
+		got = scale.Wish{Count: got.Count, Reason: got.Reason, Failed: got.Failed, Values: got.Values}
 		require.Equal(t, c.want, got, name)
 	}
 }
@@ -75,6 +76,7 @@ func TestAsk(t *testing.T) {
 func TestAProbesKeyHasNoCredentials(t *testing.T) {
 	for url, want := range map[string]string{
 		"https://queue.test/size?token=secret":   "https://queue.test/size",
+		"${orch:url:http:queue:80}/size?a=b":     "http://queue:80/size",
 		"https://me:sec@ret@queue.test/a@b?c=d":  "https://queue.test/a@b",
 		"http://queue.test/users/me@example.org": "http://queue.test/users/me@example.org",
 	} {

@@ -3,11 +3,13 @@ package scale
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // ProbeKey is a label for what a probe measures; different probes may have the same one. Operators read it, so it
@@ -55,4 +57,21 @@ func IsSameProbe(a, b *api.Probe) bool {
 		return p
 	}
 	return proto.Equal(measured(a), measured(b))
+}
+
+// targets returns the ids of the services that need a task for a probe of a service's policy to have a value.
+func targets(service string, p *api.Probe) (ids []string) {
+	if p.Type == api.ProbeExec {
+		return []string{service}
+	}
+	stack, _ := spec.SplitServiceID(service)
+	for _, u := range api.Urls(p.Url) {
+		ids = append(ids, spec.ServiceID(stack, u.Service))
+	}
+	return ids
+}
+
+// NeedsOwnTask reports whether a probe of a service's policy runs in one of the service's tasks, or connects to one.
+func NeedsOwnTask(service string, p *api.Probe) bool {
+	return slices.Contains(targets(service, p), service)
 }

@@ -21,7 +21,9 @@ type Scaler struct {
 	started time.Time
 	// usedAt is the last time at which the service was in use, or there was another reason for it not to sleep.
 	usedAt       time.Time
+	demandedAt   time.Time // of the last wish that was a demand
 	failingSince time.Time
+	probed       []string // as in the last wish
 	// peaks are the wishes that no later one has reached, oldest and highest first.
 	peaks []peak
 }
@@ -68,8 +70,7 @@ func (s *Scaler) note(at Situation, now time.Time) (maySleep bool) {
 	if isHeld { // the load may be wrong, so down_after starts afterwards
 		s.highest(at.Count, at.Spec, now)
 	}
-	// A service that isn't healthy stays awake, or sleep would hide that.
-	if isHeld || at.IsNeeded || at.Ready < at.Count {
+	if isHeld || at.keepsATask() {
 		s.usedAt = now
 		return false
 	}
@@ -97,12 +98,20 @@ func (s *Scaler) Load(at Situation, w Wish) *api.Load {
 // Decide returns what follows from a wish and the last Observe.
 func (s *Scaler) Decide(at Situation, w Wish, now time.Time) Decision {
 	d := Decision{Alert: s.judge(at, w, now)}
-	if at.isDormant() {
-		s.usedAt, s.peaks = now, nil
+	s.probed = w.Probed
+	if w.IsDemand {
+		s.demandedAt = now
+	}
+	if at.Count == 0 && (at.Sleeps() || at.IsPinned) {
+		s.usedAt, s.peaks, d.Scale = now, nil, wakeForPolicy(at, w)
 		return d
 	}
-	if s.note(at, now) {
+	mayHaveWork := w.IsDemand || w.Failed && w.IsExternal
+	if s.note(at, now) && !mayHaveWork {
 		d.SleepsAt = s.usedAt.Add(at.sleepAfter())
+		if end := s.demandedAt.Add(at.Spec.DownAfter.AsDuration()); end.After(d.SleepsAt) {
+			d.SleepsAt = end
+		}
 	}
 	want, notDown := bounded(at, w), s.hold(at, now)
 	floor := s.highest(want, at.Spec, now)
@@ -134,7 +143,7 @@ func bounded(at Situation, w Wish) int32 {
 	switch {
 	case w.Failed:
 		return at.Count
-	case at.Sleeps() || at.Spec.Policy == "" || at.IsNeeded || at.Ready < at.Count: // only a healthy one goes to 0
+	case at.Sleeps() || at.Spec.Policy == "" || at.keepsATask():
 		return min(max(w.Count, at.Spec.Min, 1), at.Spec.Max)
 	}
 	return min(max(w.Count, at.Spec.Min), at.Spec.Max)

@@ -86,6 +86,7 @@ func TestRules(t *testing.T) {
 		worker    = func(d *driver) { d.at.Spec.Min, d.at.GetsRequests = 0, false }
 		database  = all(worker, func(d *driver) { d.at.IsDependency, d.at.Spec.Policy, d.at.Count = true, "", 1 })
 		fails     = func(d *driver) { d.wish = scale.Wish{Failed: true, Reason: "oops"} }
+		demands   = func(d *driver) { d.wish = scale.Wish{Count: 5, IsDemand: true} }
 		releasing = func(d *driver) { d.at.NotDown = "a rollout" }
 		released  = func(d *driver) { d.at.NotDown = "" }
 		pinned    = func(d *driver) { d.at.IsPinned = true }
@@ -136,15 +137,27 @@ func TestRules(t *testing.T) {
 			[]string{"1m50s alert true: oops", "5m0s alert false: it is not failing", "6m0s policy 2"}, "",
 		},
 		"a short failure raises no alert": {script{100: fails, 108: wish(5), 110: fails, 118: wish(5)}, nil, ""},
-		"sleep ends the alert": {
-			script{0: all(sleeper, fails)},
-			[]string{
-				"10s alert true: oops", "1m48s sleep 0", "1m50s alert false: the service has no tasks or no policy",
-			},
-			"",
+		"sleep doesn't hide the alert": {
+			script{0: all(sleeper, fails)}, []string{"10s alert true: oops", "1m48s sleep 0"}, "",
+		},
+		"a failing probe keeps it awake": {
+			script{0: all(sleeper, fails, func(d *driver) { d.wish.IsExternal = true })},
+			[]string{"10s alert true: oops"}, "",
+		},
+		"a demand keeps it awake for down_after, and wakes it": {
+			script{0: all(sleeper, demands), 300: wish(0), 500: demands},
+			[]string{"5m58s sleep 0", "8m20s wake 1", "8m22s policy 5"}, "",
+		},
+		"a probe of another policy wakes it for good": {
+			script{0: database, 100: func(d *driver) { d.at.ProbedBy = "s/worker" }},
+			[]string{"10s sleep 0", "1m40s wake 1"}, "",
+		},
+		"an operator keeps a worker's last task": {
+			script{0: all(worker, func(d *driver) { d.at.IsEntered = true }), 100: wish(0)},
+			[]string{"2m40s policy 1"}, "",
 		},
 
-		"sleep doesn't ask the policy": {script{0: sleeper}, []string{"1m48s sleep 0"}, ""},
+		"a wish that is no demand lets it sleep": {script{0: sleeper}, []string{"1m48s sleep 0"}, ""},
 		"the policy can't put it to sleep": {
 			script{0: all(sleeper, request, wish(0))}, []string{"1m10s policy 1"}, "",
 		},

@@ -33,6 +33,10 @@ type Situation struct {
 	HasAlert     bool // api.PolicyAlert is raised
 	// NotDown and NotUp say why the count may not fall or rise now; "": it may.
 	NotDown, NotUp string
+
+	// The state doesn't have the rest, so the caller of Situate adds it.
+	IsEntered bool   // an operator has a tunnel to one of its tasks, or is opening one
+	ProbedBy  string // id of a service whose policy probes it; see Probers
 }
 
 // Situate returns the situation of a service with autoscale.
@@ -123,10 +127,18 @@ func ReportingNodes(v state.View) (all []*api.Node) {
 func (at Situation) Sleeps() bool { return at.Spec.Min == 0 && (at.GetsRequests || at.IsDependency) }
 
 // AsksPolicy reports whether a decision needs the policy's wish.
-func (at Situation) AsksPolicy() bool { return at.Spec.Policy != "" && !at.isDormant() }
+func (at Situation) AsksPolicy() bool {
+	isMoot := at.Count == 0 && at.IsPinned || at.IsAsleep() && at.Spec.Policy == spec.ByRequests
+	return at.Spec.Policy != "" && !isMoot
+}
 
-// isDormant reports whether only a request, a dependent service or an operator can give the service tasks.
-func (at Situation) isDormant() bool { return at.Count == 0 && (at.Sleeps() || at.IsPinned) }
+// IsAsleep reports whether the service Sleeps and has no tasks now.
+func (at Situation) IsAsleep() bool { return at.Count == 0 && at.Sleeps() }
+
+// keepsATask reports whether the count may not fall to 0. For a service that isn't healthy, that would hide the fault.
+func (at Situation) keepsATask() bool {
+	return at.IsNeeded || at.IsEntered || at.ProbedBy != "" || at.Ready < at.Count
+}
 
 func (at Situation) sleepAfter() time.Duration {
 	if at.Spec.SleepAfter == nil && at.GetsRequests {

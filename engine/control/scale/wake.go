@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -30,4 +31,31 @@ func Wakes(v state.View, _ time.Time) (due []*api.Command, next time.Time) {
 		}
 	}
 	return due, time.Time{}
+}
+
+// wakeForPolicy returns the change that wakes a sleeping service for its own policy or for another one's probe, or nil.
+func wakeForPolicy(at Situation, w Wish) *api.SetScale {
+	switch {
+	case at.IsPinned:
+	case w.IsDemand:
+		return Wake(at.Service, phrase.Quote(w.Reason)).GetSetScale()
+	case at.ProbedBy != "":
+		return Wake(at.Service, phrase.ScaleProbed(at.ProbedBy)).GetSetScale()
+	}
+	return nil
+}
+
+// Probers has the ids of services whose policies probe another service, by the id of that service. It has to stay
+// awake, or a worker without tasks would never see its queue fill.
+type Probers map[string]string
+
+// Add adds what the policy of a service has probed for its last decision. A service of another stack only counts if it
+// is a dependency, because that needs a grant.
+func (p Probers) Add(v state.View, service string, s *Scaler) {
+	stack, _ := spec.SplitServiceID(service)
+	for _, id := range s.probed {
+		if v.Service(id).GetStack() == stack || slices.Contains(v.Needing(id), v.Service(service)) {
+			p[id] = max(p[id], service)
+		}
+	}
 }

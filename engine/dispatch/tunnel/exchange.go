@@ -16,6 +16,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 	"orch/internal/wake"
 )
 
@@ -87,12 +88,12 @@ func (x *Exchange) Operator(ctx context.Context, stream frames) error {
 	return t.lost
 }
 
-// open has the leader ask a task's node for a new tunnel, and asks again if that leader is lost. The node does nothing
-// before it gets the first frame, so nothing happens twice.
+// open has the leader ask a task's node for a new tunnel, and asks again if that leader is lost, or for as long
+// as it says that the service is waking. The node does nothing before it gets the first frame, so nothing happens
+// twice.
 func (x *Exchange) open(ctx context.Context, start *api.TunnelStart) (*tunnel, *api.TunnelTask, error) {
-	within, stop := context.WithTimeout(ctx, openWithin)
-	defer stop()
-	for {
+	for deadline := time.Now().Add(openWithin); ; {
+		within, stop := context.WithDeadline(ctx, deadline)
 		own, end := context.WithCancel(ctx)
 		t := &tunnel{make(chan *api.TunnelFrame), make(chan *api.TunnelFrame), nil, own.Done(), end}
 		id := x.add(t)
@@ -100,18 +101,31 @@ func (x *Exchange) open(ctx context.Context, start *api.TunnelStart) (*tunnel, *
 			Id: id, Engine: x.Engine, Target: start.Target, Purpose: purpose(start), Repeats: start.GetPort() != nil,
 			Archive: start.GetArchive(),
 		})
+		stop()
 		joined := x.take(id) == nil
 		switch {
 		case err == nil && joined:
 			return t, task, nil
 		case err == nil:
 			err = connect.NewError(connect.CodeInternal, errors.New("the node has not joined"))
+		case apiconnect.ReasonOf(err) == reasonWaking:
+			deadline = time.Now().Add(openWithin)
 		}
 		t.end() // the node may have joined nevertheless
-		if connect.CodeOf(err) != connect.CodeUnavailable || !wake.Sleep(within, openAgain) {
+		if connect.CodeOf(err) != connect.CodeUnavailable || !wake.Sleep(ctx, openAgain) || time.Until(deadline) <= 0 {
 			return nil, nil, err
 		}
 	}
+}
+
+// reasonWaking is the value of api.ReasonHeader that marks the errors of Waking.
+const reasonWaking = "waking"
+
+// Waking returns the error with which the leader has an Exchange wait for the first task of a service.
+func Waking(service string) error {
+	err := connect.NewError(connect.CodeUnavailable, fmt.Errorf("service %s is still waking: try again", service))
+	err.Meta().Set(api.ReasonHeader, reasonWaking)
+	return err
 }
 
 // Node serves the end of a node until the tunnel ends.

@@ -182,3 +182,23 @@ func TestATunnelIsJoinedOnce(t *testing.T) {
 		t.Errorf("an unknown tunnel: %v", err)
 	}
 }
+
+func TestATunnelWaitsForAWakeAcrossAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		attempts, last := 0, errors.New("the task has failed")
+		x := &tunnel.Exchange{Open: func(context.Context, *api.OpenTunnelRequest) (*api.TunnelTask, error) {
+			switch attempts++; {
+			case attempts < 500:
+				return nil, tunnel.Waking("web/app")
+			case attempts < 520:
+				return nil, connect.NewError(connect.CodeUnavailable, errors.New("no leader"))
+			}
+			return nil, last
+		}}
+		operator := newStream()
+		operator.in <- start("web/app")
+		if err := x.Operator(t.Context(), operator); err != last {
+			t.Errorf("got %v", err)
+		}
+	})
+}

@@ -97,3 +97,33 @@ def test_a_policy_that_fails_ends_the_simulation(t):
         lambda: simulate(t, {"0s": 1, "1m": 500}, {"policy": "fragile"}),
         'the policy of service "web" fails after 1m2s: .*scaling.star:6',
     )
+
+def sleeping(t, policies, jobs = 0, route = True):
+    params = {"policies": policies, "route": route}
+    return t.simulate("sleeping.star", params, before = params, watch = "20m", values = {"worker": jobs})
+
+def test_jobs_and_the_clock_keep_a_service_awake(t):
+    for policies, count in {"exec": 2, "clock cpu requests": 1, "clock mean": 1}.items():
+        s = sleeping(t, policies, 500)
+        t.eq((policies, counts(s, "worker"), s.running("worker")), (policies, [], count))
+
+def test_a_floor_does_not_keep_a_service_awake(t):
+    for policies in ["floor mean", "cpu exec", "cpu broker"]:
+        s = sleeping(t, policies)
+        t.eq((policies, counts(s, "worker"), s.running("worker"), s.alerts("worker")), (policies, [], 0, {}))
+
+def test_jobs_wake_a_service(t):
+    s = sleeping(t, "broker", {"0s": 0, "1m": 500})
+    t.eq(counts(s, "worker"), [(60, 1, "wake"), (62, 2, "policy")])
+
+def test_a_queue_stays_awake_for_the_policy_that_probes_it(t):
+    s = sleeping(t, "broker", route = False)
+    t.eq((s.running("worker"), s.running("broker"), counts(s, "broker")), (0, 1, []))
+    t.eq(sleeping(t, "requests").running("broker"), 0)
+
+def test_an_alert_names_the_probed_service(t):
+    t.contains(sleeping(t, "broker", None).alerts("worker")["scaling policy"], '"http://broker:8000/n"')
+
+def test_a_command_needs_a_task(t):
+    s = sleeping(t, "exec", {"0s": 0, "1m": 500}, route = False)
+    t.contains(s.alerts("worker")["scaling policy"], "no ready task")

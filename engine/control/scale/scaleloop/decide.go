@@ -17,12 +17,17 @@ import (
 // retryAfter is the pause after a policy that was slow and has failed. One that hangs would keep a CPU busy otherwise.
 const retryAfter = 10 * time.Second
 
+// enteredFor is how long a sign of a tunnel counts. It bridges the time until the node reports the tunnel, and the gaps
+// between the tunnels of one command.
+const enteredFor = 2 * api.LoadInterval
+
 // policyRun is a run of a service's policy. The zero value stands for a policy that wasn't asked.
 type policyRun struct {
 	release   uint64 // that the policy is from
 	wish      scale.Wish
 	isSuspect bool      // a call was slow or has failed
 	validTill time.Time // the wish stands in for further runs until then
+	isFinal   bool      // it does so for as long as the service sleeps, as nothing that it depends on can change
 }
 
 // observe records the load of all services, and starts the decisions that follow from it.
@@ -30,6 +35,13 @@ func (l *Loop) observe(ctx context.Context, r *loop.Run, p poll) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	v := l.Store.View()
+	l.probers = scale.Probers{}
+	for id, s := range l.services {
+		l.probers.Add(v, id, &s.scaler)
+		if p.entered[id] {
+			s.enteredAt = time.Now()
+		}
+	}
 	for _, polled := range p.services {
 		s, svc := l.known(polled), v.Service(polled.Id)
 		if s == nil || !isScaled(v, svc) {
@@ -43,7 +55,7 @@ func (l *Loop) observe(ctx context.Context, r *loop.Run, p poll) {
 		if !ok {
 			continue
 		}
-		at := scale.Situate(v, svc, p.at)
+		at := l.situate(v, svc, p.at)
 		s.scaler.Observe(at, reading, p.at)
 		s.load = s.scaler.Load(at, s.last.wish)
 		if s.last.release != svc.Release || !at.AsksPolicy() {
@@ -51,12 +63,19 @@ func (l *Loop) observe(ctx context.Context, r *loop.Run, p poll) {
 		}
 		switch {
 		case s.isBusy:
-		case !at.AsksPolicy() || p.at.Before(s.last.validTill):
+		case !at.AsksPolicy() || p.at.Before(s.last.validTill) || s.last.isFinal && at.IsAsleep():
 			l.decide(ctx, r, s, at)
 		default:
 			l.startPolicy(ctx, r, s, v, svc, at)
 		}
 	}
+}
+
+// situate returns the situation of a service that the loop knows. l.mu is held.
+func (l *Loop) situate(v state.View, svc *api.Service, now time.Time) scale.Situation {
+	at := scale.Situate(v, svc, now)
+	at.ProbedBy, at.IsEntered = l.probers[svc.Id], now.Sub(l.known(svc).enteredAt) < enteredFor
+	return at
 }
 
 // measure returns the load of a service in a poll, and false if the poll has only set the baseline.
@@ -77,12 +96,13 @@ func (l *Loop) startPolicy(
 	s.isBusy = true
 	input, calls := s.scaler.Input(asked), &policyCalls{ctx: ctx, lanes: l.lanes, wasSuspect: s.last.isSuspect}
 	r.Go(func() {
-		wish := scale.Ask(scale.PolicyOf(v, svc), input, calls, func(p *api.Probe) *api.Sample {
+		wish := scale.Ask(scale.PolicyOf(v, svc), asked, input, calls, func(p *api.Probe) *api.Sample {
 			return s.values.sample(p, input.Load.Until.AsTime(), func() *api.Sample {
 				return l.Probe(ctx, rollout.ProbeOf{Probe: p, Service: svc.Id, Tasks: scale.ServingTasks(v, svc.Id)})
 			})
 		})
 		run := policyRun{release: svc.Release, wish: wish, isSuspect: calls.wasSlow || calls.hasFailed}
+		run.isFinal = asked.IsAsleep() && !wish.IsExternal && !wish.Failed
 		if calls.wasSlow && calls.hasFailed {
 			run.validTill = time.Now().Add(retryAfter)
 		}
@@ -100,7 +120,7 @@ func (l *Loop) finishPolicy(ctx context.Context, r *loop.Run, s *service, asked 
 	if !isScaled(v, svc) || l.known(svc) != s {
 		return
 	}
-	if at := scale.Situate(v, svc, time.Now()); at.Count == asked.Count && proto.Equal(at.Spec, asked.Spec) {
+	if at := l.situate(v, svc, time.Now()); at.Count == asked.Count && proto.Equal(at.Spec, asked.Spec) {
 		l.decide(ctx, r, s, at)
 	}
 }
@@ -136,7 +156,7 @@ func (l *Loop) propose(ctx context.Context, service string, c *api.Command) {
 // describe adds what only the leader knows to a response.
 func (s *service) describe(out *api.GetScalingResponse, history bool) {
 	out.Now, out.Reason, out.Held = s.load, s.last.wish.Reason, s.decision.Held
-	if s.last.release != 0 && !s.last.wish.Failed {
+	if s.last.release != 0 && !s.last.wish.Failed && !s.last.isFinal {
 		out.Wish = proto.Int32(s.last.wish.Count)
 	}
 	if !s.decision.SleepsAt.IsZero() && out.Scale.Count > 0 {

@@ -16,7 +16,7 @@ import (
 	"orch/internal/wake"
 )
 
-// Loop scales services while it runs. Only the leader may run it. Describe may be called from any goroutine.
+// Loop scales services while it runs. Only the leader may run it. Any goroutine may call its other methods.
 type Loop struct {
 	Store loop.Store
 	// Ask sends a query to a node, given by id.
@@ -31,6 +31,7 @@ type Loop struct {
 
 	mu       sync.Mutex
 	services map[string]*service // by id
+	probers  scale.Probers       // as of the last round
 }
 
 // service is what the loop knows about a service with autoscale whose stack is started.
@@ -39,12 +40,13 @@ type service struct {
 	values  probeValues
 
 	// The mutex of the Loop guards the rest.
-	meter    meter
-	scaler   scale.Scaler
-	load     *api.Load // nil: not measured yet
-	isBusy   bool      // its policy runs, or a decision is being committed
-	last     policyRun
-	decision scale.Decision
+	meter     meter
+	scaler    scale.Scaler
+	load      *api.Load // nil: not measured yet
+	isBusy    bool      // its policy runs, or a decision is being committed
+	last      policyRun
+	decision  scale.Decision
+	enteredAt time.Time // when an operator last had a tunnel to it, or asked for one
 }
 
 // Run runs the loop until ctx ends.
@@ -121,6 +123,15 @@ func (l *Loop) known(svc *api.Service) *service {
 		return s
 	}
 	return nil
+}
+
+// NoteEntered counts an operator's request for a tunnel as use of a service. Nodes report the tunnels that stay open.
+func (l *Loop) NoteEntered(service string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := l.services[service]; s != nil {
+		s.enteredAt = time.Now()
+	}
 }
 
 // Describe returns how the count of a service with autoscale is decided, if asked with the history of its load. Nobody

@@ -57,7 +57,8 @@ func TestAnIdleClusterCostsNothing(t *testing.T) {
 		r.stop()
 		r.lead()
 		done = r.pass(time.Minute)
-		require.Equal(r, counts{views: done.views}, done, "under a new leader")
+		require.Equal(r, counts{views: done.views, calls: done.calls}, done, "under a new leader")
+		require.Zero(r, r.pass(time.Hour).calls, "once it knows that the policies only follow the load")
 
 		r.change(func(w *simulate.World) error {
 			return errors.Join(w.SetStack("s", api.StackStop), w.SetStack("t", api.StackRemove))
@@ -221,5 +222,49 @@ func TestASlowProbeDelaysOnlyItsServiceAndDecidesNothingOutdated(t *testing.T) {
 		answers <- struct{}{}
 		r.pass(time.Minute)
 		require.Equal(r, 1, r.count("slow/web"))
+	})
+}
+
+func TestTunnelsCountAsUse(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.deploy("s")
+		for range 3 { // too short for a node to report them
+			r.pass(4 * time.Minute)
+			r.loop.NoteEntered(web)
+		}
+		r.with(func() { r.entered = []string{web} })
+		r.stop()
+		r.lead()
+		r.pass(10 * time.Minute)
+		require.Empty(r, r.changes(web))
+		r.with(func() { r.entered = nil })
+		r.pass(6 * time.Minute)
+		require.Equal(r, []int32{0}, r.changes(web))
+	})
+}
+
+func TestAPolicyWakesItsServiceButNoneOfAnotherStack(t *testing.T) {
+	withRig(t, func(r *rig) {
+		var jobs atomic.Int32
+		r.probe = func(context.Context, *api.Probe) *api.Sample {
+			return &api.Sample{Value: proto.Float64(float64(jobs.Load()))}
+		}
+		r.policy = func(q rollout.Question) (*api.Op, error) {
+			switch {
+			case q.Rollout.ServiceId != web:
+				return byRequests(q)
+			case len(q.Journal) == 1:
+				url := api.Url{Scheme: "http", Service: "t/web", Port: 80}.Placeholder()
+				return &api.Op{Kind: api.OpCheck, Probe: &api.Probe{Type: api.ProbeHTTP, Url: url}}, nil
+			}
+			return &api.Op{Kind: api.OpSucceed, Count: int32(q.Journal[1].Samples[0].GetValue())}, nil
+		}
+		r.deploy("s")
+		r.deploy("t")
+		r.pass(10 * time.Minute)
+		jobs.Store(3)
+		r.pass(10 * time.Minute)
+		require.Equal(r, []int32{0, 1, 3}, r.changes(web))
+		require.Equal(r, []int32{0}, r.changes("t/web"))
 	})
 }

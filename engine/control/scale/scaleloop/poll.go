@@ -21,12 +21,14 @@ type poll struct {
 	silent   string                // name of a node that was asked in vain
 	loads    map[string][]nodeLoad // by service id
 	cpu      map[string]float64    // seconds, by task id
+	entered  map[string]bool       // by service id: an operator has a tunnel to it
 }
 
 // poll asks all nodes for the load on the services that have tasks. It sends nothing if none has.
 func (l *Loop) poll(ctx context.Context, v state.View, all []*api.Service, now time.Time) poll {
 	p := poll{
 		at: now, services: all, answered: map[string]bool{}, loads: map[string][]nodeLoad{}, cpu: map[string]float64{},
+		entered: map[string]bool{},
 	}
 	query := &api.LoadQuery{}
 	for _, svc := range all {
@@ -66,6 +68,9 @@ func (p *poll) add(n *api.Node, a *api.Answer) {
 	p.answered[n.Id] = true
 	for _, load := range a.Load.GetServices() {
 		p.loads[load.Service] = append(p.loads[load.Service], nodeLoad{n.Id, load})
+	}
+	for _, id := range a.Load.GetEntered() {
+		p.entered[id] = true
 	}
 	for _, t := range a.Load.GetTasks() {
 		p.cpu[t.TaskId] = t.Seconds

@@ -32,7 +32,8 @@ type rig struct {
 	world    *simulate.World
 	rates    map[string]float64 // arrivals per second, by service
 	arrivals map[string]float64
-	hangs    string // id of a node
+	hangs    string   // id of a node
+	entered  []string // as the nodes report it
 	counts   counts
 	// policy and probe are called without the mutex.
 	policy func(rollout.Question) (*api.Op, error)
@@ -120,7 +121,7 @@ func (r *rig) ask(ctx context.Context, node string, q *api.Ask) (*api.Answer, er
 	report, hangs := &api.LoadReport{}, false
 	r.with(func() {
 		r.counts.queries++
-		hangs = r.hangs == node
+		hangs, report.Entered = r.hangs == node, r.entered
 		for _, id := range q.GetLoad().Services {
 			if n := uint64(r.arrivals[id]); node == "b" && n > 0 {
 				report.Services = append(report.Services, &api.ServiceLoad{Service: id, Arrivals: n})
