@@ -25,7 +25,7 @@ func Summarize(t *Task, node, image string) *TaskSummary {
 // TaskReason returns what a task waits for, or why it has ended.
 func TaskReason(t *Task) string {
 	switch {
-	case t.Status.GetReady() && !(t.Unreachable && t.Wait != nil):
+	case t.Status.GetReady() && (t.Wait == nil || !t.Unreachable && t.Desired != TaskDesired_TASK_DESIRED_STOP):
 		return t.Note
 	case t.Wait != nil && t.Status.GetState() != TaskState_TASK_STATE_STOPPED:
 		return t.Wait.Reason
