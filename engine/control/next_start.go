@@ -72,6 +72,9 @@ func (t *trial) start(svc *api.Service) *api.NextStart {
 		return t.withoutData(h)
 	}
 	d := t.try(t.view, r)
+	if d.Node == "" && t.view.HasLingering() { // a pass would reclaim their room
+		d = t.try(vacated{busy{View: t.view}, state.IsLingering}, r)
+	}
 	if d.Node == "" {
 		node, advice := t.advise(r)
 		return &api.NextStart{Node: node, Problem: phrase.Text(d.Reason), Advice: advice}

@@ -35,7 +35,7 @@
 //	nothing lost: a task stops once its successor is in rotation on every node, no node sends
 //	it new connections, and nothing is in flight to it or its drain timeout has expired:
 //	    handover_waits_for_every_node drain_waits_for_what_is_in_flight drain_of_what_has_no_ports
-//	    scale_down_finishes_requests scale_down_yields
+//	    scale_down_finishes_requests scale_down_yields scale_down_yields_to_a_wake
 //	failed update: pause, continue, rollback, ratio, monitor:
 //	    failure_pauses failure_pauses_single_replica failure_continues failure_rolls_back
 //	    failure_rolls_back_late failure_ratio a_batch_fails_early rollout_times_out
