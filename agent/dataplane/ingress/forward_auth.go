@@ -3,12 +3,14 @@ package ingress
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 
 	"orch/agent/dataplane/rules"
@@ -62,7 +64,7 @@ func (f *frontend) check(
 	}
 	c := &authCall{
 		client: f.auth, to: to.auth, path: rule.ForwardAuth.Path, header: rule.AuthHeader(q, method, h), left: gone,
-		timeout: rule.ForwardAuth.Timeout.AsDuration(),
+		timeout: rule.ForwardAuth.Timeout.AsDuration(), site: to.to.affinity.Load(),
 	}
 	if to.authURL != nil {
 		refused = f.askURL(ctx, c, to.authURL, q)
@@ -88,6 +90,7 @@ type authCall struct {
 	path    string
 	header  http.Header
 	left    func() bool
+	site    *affinity // of the protected route, whose cookie the response must not overwrite
 	timeout time.Duration
 	within  time.Duration // for each task; 0: the call as a whole has a limit
 
@@ -114,13 +117,16 @@ func (c *authCall) run(ctx context.Context) *refusal {
 		var target *api.Target
 		if target, err = c.to.forward(limited, c); err == nil {
 			c.to.release(target)
-			c.to.stick(c, c.answer, target.TaskId, c.header.Get("X-Forwarded-Proto"))
+			if a := c.to.affinity.Load(); a != nil && (c.site == nil || c.site.cookie != a.cookie) {
+				c.to.stick(c, c.answer, target.TaskId, c.header.Get("X-Forwarded-Proto"))
+			}
 		}
+	}
+	if err == nil {
+		return nil
 	}
 	status := statusOf(err)
 	switch {
-	case err == nil:
-		return nil
 	case ctx.Err() != nil, errors.Is(err, errGone) && limited.Err() == nil:
 		return &refusal{status: statusGone, text: errGone.Error()}
 	case errors.Is(err, errGone), errors.Is(err, errNoTask): // it was held until its time was up
@@ -150,16 +156,21 @@ func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
 		}
 		return secure.http1(ctx, conn)
 	}
-	u, err := url.Parse(fmt.Sprintf("http://%x.%d.%d.task%s", target.TaskId, target.Port, serial, c.path))
+	var buffer [256]byte
+	b := hex.AppendEncode(append(buffer[:0], "http://"...), []byte(target.TaskId))
+	b = strconv.AppendUint(append(b, '.'), uint64(target.Port), 10)
+	b = strconv.AppendUint(append(b, '.'), serial, 10)
+	u, err := url.Parse(string(append(append(b, ".task"...), c.path...)))
 	if err != nil {
 		return 0, err
 	}
 	err = c.fetch(context.WithValue(ctx, authDialKey{}, dial), &c.client.tasks, u,
 		cmp.Or(c.host, c.header.Get("X-Forwarded-Host")))
+	if err == nil {
+		return c.status, nil
+	}
 	var no undialed
 	switch {
-	case err == nil:
-		return c.status, nil
 	case errors.Is(ctx.Err(), context.Canceled):
 		return 0, errGone
 	case ctx.Err() != nil:

@@ -3,6 +3,8 @@ package ingress
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -19,44 +21,62 @@ import (
 // responds with a referral, and the node that sent it asks the portal's tasks itself.
 
 const (
-	// referralField names the portal: a rule, or publishedPortal.
-	referralField   = "X-Orch-Portal"
-	publishedPortal = "port"
+	// clusterField of a check tells the receiver whether the sender can follow a referral. Their routes can't tell
+	// that, as one node may be ahead of the other.
+	clusterField = "X-Orch-Cluster"
+	// referralField has the target that has arrived, a space, and the portal: a rule's name or a port's address.
+	referralField = "X-Orch-Portal"
 	// referralFor is how long a referral is reused. The URL's host name may move out of the cluster.
 	referralFor = time.Minute
 )
 
-// portals is what the HTTP ports of a node know about each other. It is immutable.
+// portals is what a node needs to send and follow referrals. It is safe for concurrent use.
 type portals struct {
-	fronts []*frontend
-	askers map[string]bool // the names of the rules whose forward_auth has a URL
+	fronts atomic.Pointer[[]*frontend] // for HTTP and HTTPS
+	roots  atomic.Pointer[string]      // see cluster
 }
 
-func portalsOf(fronts map[string]*frontend, routes []*api.Route) *portals {
-	p := &portals{askers: map[string]bool{}}
-	for _, f := range fronts {
+func (p *portals) set(all map[string]*frontend) {
+	var fronts []*frontend
+	for _, f := range all {
 		if f.protocol == api.ProtocolHTTP || f.secure() {
-			p.fronts = append(p.fronts, f)
+			fronts = append(fronts, f)
 		}
 	}
-	for _, r := range routes {
-		if r.Rule.GetForwardAuth().GetUrl() != "" {
-			p.askers[rules.NameOf(r.Rule)] = true
-		}
+	p.fronts.Store(&fronts)
+}
+
+// Identify replaces the root certificates of the cluster, by which nodes recognize each other's forward_auth checks.
+func (p *Publisher) Identify(roots [][]byte) {
+	var digests []string
+	for _, root := range roots {
+		sum := sha256.Sum256(root)
+		digests = append(digests, hex.EncodeToString(sum[:8]))
 	}
-	return p
+	list := strings.Join(digests, " ")
+	p.portals.roots.Store(&list)
+}
+
+// cluster returns the value of clusterField: a digest of each root. While the CA is replaced, nodes share at least one.
+func (p *portals) cluster() string {
+	if list := p.roots.Load(); list != nil && *list != "" {
+		return *list
+	}
+	return "unknown"
 }
 
 // refer returns the referral for a request that is a check by a node of this cluster, or else nil. A client gains
 // nothing by posing as one.
 func (f *frontend) refer(q *rules.Request, portal string) *refusal {
-	for _, list := range q.Checks {
-		for name := range strings.SplitSeq(list, ",") { // a proxy may have joined the fields
-			if f.portals.Load().askers[strings.TrimSpace(name)] {
-				return &refusal{
-					status: http.StatusForbidden, text: "nodes send the checks of forward_auth directly to the service",
-					fields: []string{referralField + ": " + portal, "Cache-Control: no-store"}, valid: true,
-				}
+	if q.Cluster == "" {
+		return nil
+	}
+	for digest := range strings.FieldsSeq(f.portals.cluster()) {
+		if strings.Contains(q.Cluster, digest) {
+			return &refusal{
+				status: http.StatusForbidden, text: "nodes send the checks of forward_auth directly to the service",
+				fields: []string{referralField + ": " + string(q.Target) + " " + portal, "Cache-Control: no-store"},
+				valid:  true,
 			}
 		}
 	}
@@ -69,7 +89,7 @@ type authURL struct {
 	host, target []byte
 	path         string // the same as target
 	port         uint32
-	stack        string // of the rule, with a slash
+	site         *api.Route // that it protects
 	referral     atomic.Pointer[referral]
 }
 
@@ -85,19 +105,31 @@ func authURLOf(r *api.Route) *authURL {
 		return nil
 	}
 	port, _ := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16)
-	stack, _, _ := strings.Cut(r.Service, "/")
 	return &authURL{
 		URL: u, host: []byte(u.Host), target: []byte(u.RequestURI()), path: u.RequestURI(),
-		port: uint32(port), stack: stack + "/",
+		port: uint32(port), site: r,
 	}
 }
 
-// find returns the portal that takes a URL, if a referral has named it. It needs none if the stack itself has a route
-// for exactly that host name. Any other route may only share its name with a server outside the cluster.
+// isOwn reports whether a rule that takes the URL needs no referral, because the site's own stack has it for exactly
+// that host name. Any other rule may only share its name with a server outside the cluster.
+func (u *authURL) isOwn(r *rules.Rule) bool {
+	stack := u.site.Service[:strings.IndexByte(u.site.Service, '/')+1]
+	// A load balancer may send one path of a site elsewhere, and the site's pages would admit everybody.
+	isSite := r.ForwardAuth != nil || r.Service == u.site.Service || r.Host == u.site.Rule.Host && r.Path == "/"
+	return strings.HasPrefix(r.Service, stack) && !strings.HasPrefix(r.Host, "*") && !isSite
+}
+
+// mayReach reports whether a referral may name a port. An outside server must not direct checks to a private one.
+func (u *authURL) mayReach(f *frontend) bool {
+	return f.hostIP == "" || f.hostIP == "0.0.0.0" ||
+		f.port == u.port && (f.hostIP == u.Hostname() || u.Hostname() == "localhost")
+}
+
+// find returns the portal that takes a URL. referred is the one that a referral has named, or empty.
 func (p *portals) find(u *authURL, referred string) (portal route, ok bool) {
-	for _, f := range p.fronts {
-		if referred == publishedPortal && f.published.Load() && f.port == u.port &&
-			(f.hostIP == "" || f.hostIP == u.Hostname()) {
+	for _, f := range *p.fronts.Load() {
+		if referred == f.address && f.published.Load() && u.mayReach(f) {
 			return route{to: f.backend}, true
 		}
 		all := f.routing.Load()
@@ -108,10 +140,8 @@ func (p *portals) find(u *authURL, referred string) (portal route, ok bool) {
 		if r == nil || ambiguous || r.Passthrough {
 			continue
 		}
-		// If the route has a forward_auth, too, a load balancer may send this path elsewhere.
-		isOwn := strings.HasPrefix(r.Service, u.stack) && !strings.HasPrefix(r.Host, "*") && r.ForwardAuth == nil &&
-			f.protocol == u.Scheme && (u.Port() == "" || f.port == u.port)
-		if r.Name == referred || referred == "" && isOwn {
+		isAddressed := f.protocol == u.Scheme && (u.Port() == "" || f.port == u.port)
+		if r.Name == referred || referred == "" && isAddressed && u.isOwn(r) {
 			return all.follow(r), true
 		}
 	}
@@ -130,14 +160,18 @@ func (f *frontend) askURL(ctx context.Context, c *authCall, u *authURL, q *rules
 		referred = r.portal
 	}
 	// A portal that doesn't allow the client's address may allow this node's, which only the receiver sees.
-	portal, ok := f.portals.Load().find(u, referred)
+	portal, ok := f.portals.find(u, referred)
 	if !ok || portal.rule != nil && !portal.rule.Admits(q.Client) {
 		c.outside = u.URL
+		c.header.Set(clusterField, f.portals.cluster())
 		if refused := c.run(ctx); refused != nil || c.answer.Get(referralField) == "" {
 			return refused
 		}
-		referred = c.answer.Get(referralField)
-		if portal, ok = f.portals.Load().find(u, referred); !ok {
+		c.header = c.header.Clone() // net/http may still be reading it
+		c.header.Del(clusterField)
+		// If a proxy has rewritten the path, the URL's own may be a page that admits everybody.
+		referred, isSamePath := strings.CutPrefix(c.answer.Get(referralField), u.path+" ")
+		if portal, ok = f.portals.find(u, referred); !ok || !isSamePath {
 			return errPortal
 		}
 		u.referral.Store(&referral{referred, time.Now().Add(referralFor)})
@@ -151,6 +185,9 @@ func (f *frontend) askURL(ctx context.Context, c *authCall, u *authURL, q *rules
 	})
 }
 
+// checkedFields describe the request that a check is about, so a portal's route can't change them.
+var checkedFields = [...]string{"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Method", "X-Forwarded-Uri"}
+
 // askRoute sends a check, which q describes, to the tasks of a portal's route. The route's guards apply, as they may be
 // all that the forward_auth relies on.
 func (f *frontend) askRoute(ctx context.Context, c *authCall, portal *route, q rules.Request) *refusal {
@@ -161,6 +198,10 @@ func (f *frontend) askRoute(ctx context.Context, c *authCall, portal *route, q r
 	}
 	if answer := r.AnswerAllowed(&q); answer != nil {
 		return refusalOf(answer)
+	}
+	var checked [len(checkedFields)][]string
+	for i, name := range checkedFields {
+		checked[i] = c.header[name]
 	}
 	if r.ForwardAuth != nil {
 		request, _, refused := f.check(ctx, portal, &q, http.MethodGet, c.header, c.left)
@@ -173,6 +214,9 @@ func (f *frontend) askRoute(ctx context.Context, c *authCall, portal *route, q r
 		c.path = string(target)
 	}
 	changeFields(c.header, r.Requests())
+	for i, name := range checkedFields {
+		c.header[name] = checked[i]
+	}
 	refused := c.run(ctx)
 	if refused == nil {
 		changeFields(c.answer, r.Responses())

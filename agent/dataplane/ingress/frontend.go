@@ -51,7 +51,7 @@ type frontend struct {
 	byRule       map[ruleKey]*backend
 	limiters     *rules.Limiters // of the publisher
 	auth         *authClient
-	portals      *atomic.Pointer[portals] // of the publisher
+	portals      *portals // of the publisher
 
 	mu     sync.Mutex
 	only   netip.Prefix // clients that may connect; invalid: all

@@ -36,7 +36,7 @@ func (f *frontend) prepare(ctx context.Context, q *incoming) (route, *refusal) {
 	asked := &rules.Request{
 		Host: q.host, Target: q.target, Authorization: q.authorization, Peer: q.peer, Body: q.length,
 		Preflight: string(q.method) == http.MethodOptions && q.isBare && rules.IsPreflight(namesOf(q.fields)),
-		Checks:    q.fields.Values(rules.CheckField),
+		Cluster:   q.fields.Get(clusterField),
 	}
 	to, refused := f.route(from, asked, func() string { return q.fields.Get("Traceparent") })
 	if to.needsAdmission() {

@@ -56,7 +56,7 @@ type Publisher struct {
 	proxies      proxies
 	pump         pump.Pump
 	draining     atomic.Bool
-	portals      atomic.Pointer[portals]
+	portals      portals
 
 	mu        sync.Mutex
 	ctx       context.Context
@@ -147,7 +147,7 @@ func (p *Publisher) publish(routes []*api.Route) (listening []*frontend) {
 		published[key] = true
 		f.set(r)
 	}
-	p.portals.Store(portalsOf(p.frontends, routes)) // before a new rule sends its first check
+	p.portals.set(p.frontends) // before a new rule sends its first check
 	for key, f := range p.frontends {
 		p.closed = append(p.closed, f.setRules(rows[key], p.backend)...)
 		if !wanted[key] {

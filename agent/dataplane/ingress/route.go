@@ -53,7 +53,7 @@ const challengePath = "/.well-known/acme-challenge/"
 func (f *frontend) route(from client, q *rules.Request, traceparent func() string) (route, *refusal) {
 	all := f.routing.Load()
 	if all == nil {
-		return route{to: f.backend, from: from}, f.refer(q, publishedPortal)
+		return route{to: f.backend, from: from}, f.refer(q, f.address)
 	}
 	if answer := f.health(q.Target); answer != nil {
 		return route{}, answer
@@ -69,7 +69,7 @@ func (f *frontend) route(from client, q *rules.Request, traceparent func() strin
 		if ambiguous {
 			return route{}, errPath
 		}
-		return route{to: f.backend, from: from}, f.refer(q, publishedPortal)
+		return route{to: f.backend, from: from}, f.refer(q, f.address)
 	}
 	to, answer := route{from: from}, rules.Unknown
 	if rule != nil {

@@ -256,6 +256,7 @@ func (p *process) admit(a *api.Admission) (port uint32, err error) {
 	if err := p.wallet.Admit(a); err != nil {
 		return 0, err
 	}
+	p.ports.Identify(a.Roots)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.port > 0 || p.retired {

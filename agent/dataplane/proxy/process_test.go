@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"orch/agent/dataplane/ingress"
 	"orch/agent/dataplane/relay"
 	"orch/agent/dataplane/sockets"
 	"orch/engine/api"
@@ -35,6 +36,7 @@ func breakListener(t *testing.T, port uint32) {
 // The relay listens again on its port after a failure: other nodes know that port.
 func TestRelayFails(t *testing.T) {
 	p := &process{ctx: t.Context(), wallet: nobody{}, log: slog.New(&hub{}), sockets: &sockets.Set{}}
+	p.ports = &ingress.Publisher{}
 	p.relay = &relay.Server{TLS: &tls.Config{Certificates: make([]tls.Certificate, 1)}, Logger: p.log}
 	port, err := p.admit(&api.Admission{Port: free(t)})
 	if err != nil {

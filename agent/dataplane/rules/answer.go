@@ -11,10 +11,10 @@ type Request struct {
 	Secure        bool   // the client uses HTTPS
 	Host, Target  []byte // the target is the path with the query
 	Authorization []byte
-	Peer          *Peer    // nil: the connection didn't ask for a certificate
-	Body          int64    // bytes; 0 if that isn't known yet
-	Preflight     bool     // of CORS; see IsPreflight
-	Checks        []string // the values of CheckField
+	Peer          *Peer  // nil: the connection didn't ask for a certificate
+	Body          int64  // bytes; 0 if that isn't known yet
+	Preflight     bool   // of CORS; see IsPreflight
+	Cluster       string // identifies the sender, if the request is a check of forward_auth
 }
 
 // Answer is the response to a request that tasks don't get.

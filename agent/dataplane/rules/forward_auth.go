@@ -2,12 +2,9 @@ package rules
 
 import (
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
-
-	"orch/engine/api"
 )
 
 // The protocol of forward_auth is that of Traefik (pkg/middlewares/auth/forward.go) and Caddy
@@ -23,7 +20,7 @@ var hopFields = []string{
 // unaskedFields of a request would change how the authentication service responds, or who it takes the client for.
 var unaskedFields = []string{
 	"accept-encoding", "expect", "if-match", "if-modified-since", "if-none-match", "if-range", "if-unmodified-since",
-	"range", "client-cert", "client-cert-chain", "forwarded", "x-real-ip",
+	"range", "client-cert", "client-cert-chain", "forwarded", "x-real-ip", "x-orch-cluster", "x-orch-portal",
 }
 
 // AuthHeader returns the header of the request that asks the authentication service about a client's request.
@@ -56,21 +53,18 @@ func (r *Rule) AuthHeader(q *Request, method string, sent http.Header) http.Head
 		h.Set(name, value)
 	}
 	if r.ForwardAuth.Url != "" {
-		h[CheckField] = append(slices.Clip(sent[CheckField]), r.Name) // even if copy_headers names it
+		h[checkField] = append(slices.Clip(sent[checkField]), r.Name) // even if copy_headers names it
 	}
 	return h
 }
 
-// CheckField names the rules for which a request to the URL of a forward_auth is the check.
-const CheckField = "X-Orch-Forward-Auth"
-
-// NameOf returns the name of a rule in header fields, which is the same on all nodes and ports.
-func NameOf(r *api.Rule) string { return r.Host + strings.ReplaceAll(r.Path, ",", "%2C") }
+// checkField names the rules for which a request to the URL of a forward_auth is the check.
+const checkField = "X-Orch-Forward-Auth"
 
 // AuthLoop returns the answer to a request that is this rule's own check, which would need another one without end. It
 // returns nil for other requests.
 func (r *Rule) AuthLoop(sent http.Header) *Answer {
-	if !slices.Contains(sent[CheckField], r.Name) {
+	if !slices.Contains(sent[checkField], r.Name) {
 		return nil
 	}
 	return &Answer{Status: http.StatusLoopDetected, Text: "the url of forward_auth leads back to the route that it " +
@@ -106,11 +100,16 @@ func (r *Rule) Denial(status int, h http.Header, body []byte) *Answer {
 }
 
 func linesOf(h http.Header, wanted func(name string) bool) (lines []string) {
-	for _, name := range slices.Sorted(maps.Keys(h)) {
+	names := make([]string, 0, 16)
+	for name := range h {
 		if wanted(name) {
-			for _, value := range h[name] {
-				lines = append(lines, name+": "+value)
-			}
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		for _, value := range h[name] {
+			lines = append(lines, name+": "+value)
 		}
 	}
 	return lines

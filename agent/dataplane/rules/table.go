@@ -25,7 +25,7 @@ type Table struct {
 type Rule struct {
 	*api.Rule
 	Index   int    // in the list that the table was made of
-	Name    string // see NameOf
+	Name    string // in header fields; the same on all nodes and ports
 	Service string // id
 	MaxBody int64  // the lowest limit, including the stricter rules; 0: none
 
@@ -48,8 +48,8 @@ func New(all []*api.Route) *Table {
 	for i, route := range all {
 		spec := route.Rule
 		r := &Rule{
-			Rule: spec, Index: i, Name: NameOf(spec), Service: route.Service, path: strings.TrimSuffix(spec.Path, "/"),
-			allow: ParseNetworks(spec.Allow), MaxBody: spec.MaxBody,
+			Rule: spec, Index: i, Name: spec.Host + spec.Path, Service: route.Service,
+			path: strings.TrimSuffix(spec.Path, "/"), allow: ParseNetworks(spec.Allow), MaxBody: spec.MaxBody,
 			requests: fields(requestHeaders(spec), true), responses: fields(spec.Headers, false),
 		}
 		r.segments = segmentsOf(r.path)

@@ -154,7 +154,7 @@ func BenchmarkFind(b *testing.B) {
 func tableOf(all []*api.Rule) *Table {
 	var routes []*api.Route
 	for _, r := range all {
-		routes = append(routes, &api.Route{Rule: r, Service: NameOf(r)})
+		routes = append(routes, &api.Route{Rule: r, Service: r.Host + r.Path})
 	}
 	return New(routes)
 }
