@@ -13,6 +13,9 @@ import (
 // settleTime is how long a new leader watches the load before a count may fall.
 const settleTime = 10 * time.Second
 
+// maxEnteredHold is how long operators' tunnels delay a lower count. A forgotten one must not keep a peak for good.
+const maxEnteredHold = time.Hour
+
 // Scaler decides the count of one service. What it remembers only delays changes, so a new leader starts with the zero
 // value. It belongs to one goroutine.
 type Scaler struct {
@@ -22,6 +25,7 @@ type Scaler struct {
 	// usedAt is the last time at which the service was in use, or there was another reason for it not to sleep.
 	usedAt       time.Time
 	demandedAt   time.Time // of the last wish that was a demand
+	unheldAt     time.Time // of the last decision in which no tunnel stood in the way of a lower count
 	failingSince time.Time
 	probed       []string // as in the last wish
 	// peaks are the wishes that no later one has reached, oldest and highest first.
@@ -115,6 +119,11 @@ func (s *Scaler) Decide(at Situation, w Wish, now time.Time) Decision {
 	}
 	want, notDown := bounded(at, w), s.hold(at, now)
 	floor := s.highest(want, at.Spec, now)
+	if !at.IsEntered || floor >= at.Count {
+		s.unheldAt = now
+	} else if now.Sub(s.unheldAt) < maxEnteredHold {
+		floor, notDown = at.Count, "an operator is connected to one of its tasks"
+	}
 	if s.reading.Silent != "" {
 		floor = max(floor, at.Count)
 		notDown = cmp.Or(notDown, fmt.Sprintf("node %s doesn't report its load", s.reading.Silent))

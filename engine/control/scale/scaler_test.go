@@ -152,9 +152,11 @@ func TestRules(t *testing.T) {
 			script{0: database, 100: func(d *driver) { d.at.ProbedBy = "s/worker" }},
 			[]string{"10s sleep 0", "1m40s wake 1"}, "",
 		},
-		"an operator keeps a worker's last task": {
-			script{0: all(worker, func(d *driver) { d.at.IsEntered = true }), 100: wish(0)},
-			[]string{"2m40s policy 1"}, "",
+		"not down until an operator has left": {
+			script{0: all(wish(1), func(d *driver) { d.at.IsEntered = true }), 300: func(d *driver) {
+				d.at.IsEntered = false
+			}},
+			[]string{"5m0s policy 1"}, "",
 		},
 
 		"a wish that is no demand lets it sleep": {script{0: sleeper}, []string{"1m48s sleep 0"}, ""},
@@ -206,6 +208,15 @@ func TestRules(t *testing.T) {
 			require.Equal(t, c.held, d.last.Held)
 		})
 	}
+}
+
+func TestAnOperatorHoldsTheCountForAnHourAndTheLastTaskForGood(t *testing.T) {
+	d := newDriver()
+	d.at.Spec.Min, d.at.GetsRequests, d.at.IsEntered, d.wish.Count = 0, false, true, 0
+	d.until(600)
+	require.Equal(t, "an operator is connected to one of its tasks", d.last.Held)
+	d.until(3 * 3600)
+	require.Equal(t, []string{"1h1m8s policy 1"}, d.log)
 }
 
 func TestADecisionExplainsItself(t *testing.T) {
