@@ -6,11 +6,13 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
 	"orch/engine/monitor/event"
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
+	"orch/engine/state"
 )
 
 // filling returns a service that needs all memory of node a.
@@ -80,4 +82,24 @@ func TestASleeperNeedsItsNode(t *testing.T) {
 	require.NoError(t, err)
 	_, err = d.DeleteNode(t.Context(), connect.NewRequest(&api.DeleteNodeRequest{Node: "a"}))
 	require.ErrorContains(t, err, `service s/web is asleep, and can only wake on node "a"`)
+}
+
+func TestATunnelWaitsForRoomThatIsBeingFreed(t *testing.T) {
+	d := newSleepDesk(t)
+	d.NoteEntered, d.world.Now = func(string) {}, time.Now()
+	hog := d.filling("hog")
+	hog.Ports, hog.Task.Drain = []*api.PortSpec{{Target: 80}}, durationpb.New(10*time.Second)
+	d.must(stackOf("t", hog))
+	require.NoError(t, d.world.Advance(time.Minute))
+	d.turn(api.ScaleWake)
+	request := connect.NewRequest(&api.OpenTunnelRequest{Target: "s/web"})
+	require.ErrorContains(t, errorOf(d.OpenTunnel(t.Context(), request)), "lacks memory")
+
+	stalled := state.Followed{Applied: d.View().Index()}
+	d.world.Followed = func() state.Followed { return stalled }
+	_, err := d.scale(t.Context(), &api.ScaleServiceRequest{Service: "t/hog"})
+	require.NoError(t, err)
+	require.NoError(t, d.world.Advance(time.Second))
+	require.ErrorContains(t, errorOf(d.OpenTunnel(t.Context(), request)), "still waking")
+	require.Empty(t, new(event.Warnings).Next(d.View(), d.world.Now))
 }

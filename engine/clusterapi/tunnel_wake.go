@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/control"
 	"orch/engine/control/scale"
 	"orch/engine/dispatch/tunnel"
 	"orch/engine/security/audit"
@@ -56,8 +57,8 @@ func sleeperOf(v state.View, target string) *api.Service {
 func isWaking(v state.View, svc *api.Service, now time.Time) bool {
 	isRecentWake := func(c *api.ScaleChange) bool { return c.From == 0 && now.Sub(c.At.AsTime()) < wakeTimeout }
 	endsWait := func(t *api.Task) bool {
-		return state.Wanted(t) &&
-			(t.Status.GetReadySince() != nil || t.Failures > 0 || phrase.IsNoNodeFits(t.Wait.GetReasonPhrase()))
+		return state.Wanted(t) && (t.Status.GetReadySince() != nil || t.Failures > 0 ||
+			t.NodeId == "" && control.NextStart(v, svc, now).GetProblem() != "")
 	}
 	return slices.ContainsFunc(svc.Scale.GetChanges(), isRecentWake) &&
 		!slices.ContainsFunc(v.TasksOf(svc.Id), endsWait)

@@ -132,7 +132,7 @@ func (d *dirty) changed(v state.View, changes []state.Change) {
 				touched[r.ServiceId] = true
 				d.focus[r.ServiceId].Touch(r.SlotId)
 				d.waitsForOthers(v, r)
-				room = room || delta.After == nil || !state.Live(r) || state.IsLingering(r)
+				room = room || delta.After == nil || !state.Live(r) || state.IsScaledAway(r)
 			case *api.Slot:
 				d.services[r.ServiceId] = true
 				touched[r.ServiceId] = true

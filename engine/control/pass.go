@@ -214,15 +214,15 @@ func (p *planner) place(followed state.Followed) {
 			urgent -= len(requests) - kept
 			decisions = schedule.Place(cluster, requests[:kept])
 		}
+		if p.view.HasLingering() {
+			p.reclaim(cluster, requests, decisions, followed)
+		}
 		for i, d := range decisions {
 			if i >= urgent {
 				p.move(p.plans[owner[i]], moves[i-urgent], d)
 				continue
 			}
 			p.decide(p.plans[owner[i]], requests[i], d)
-		}
-		if countPlaced(decisions) < kept && p.view.HasLingering() {
-			p.reclaim(cluster, requests[:kept], followed)
 		}
 	}
 	for _, pl := range p.plans {

@@ -88,19 +88,27 @@ func DrainEnd(v View, t *api.Task) time.Time {
 	return t.StopSince.AsTime().Add(v.Version(t.ServiceId, t.Version).GetTask().GetDrain().AsDuration())
 }
 
+// DefaultDrain is what a spec has if its service sets no drain.
+const DefaultDrain = 10 * time.Second
+
+// IsScaledAway reports whether a task is stopping because its slot is no longer wanted.
+func IsScaledAway(t *api.Task) bool {
+	return Live(t) && t.StopReasonPhrase.GetCode() == phrase.SlotUnwanted.Code
+}
+
 // IsLingering reports whether a task that was scaled away is draining beyond its DrainEnd. Nothing may wait for it:
 // others either ignore it or end its drain.
 func IsLingering(t *api.Task) bool {
 	return Live(t) && t.Wait.GetReasonPhrase().GetCode() == phrase.Lingers.Code
 }
 
-// HasLingering reports whether any task IsLingering.
-func (v View) HasLingering() bool { return len(find[*api.Task](v, lingeringTasks, lingering)) > 0 }
+// HasLingering reports whether any task lingers, may be about to, or is stopping afterward.
+func (v View) HasLingering() bool { return exists(v.db.Find(lingeringTasks, lingering)) }
 
 const lingering = "lingering"
 
 func lingeringKey(t *api.Task) string {
-	if IsLingering(t) {
+	if IsScaledAway(t) {
 		return lingering
 	}
 	return ""

@@ -11,8 +11,6 @@ import (
 const (
 	// maxLinger is how long a task that was only scaled away may take to finish its requests.
 	maxLinger = time.Hour
-	// defaultDrain is what a spec has if its service sets no drain.
-	defaultDrain = 10 * time.Second
 	// lingeringSet is the command set since which all engines know lingering tasks.
 	lingeringSet = 12
 )
@@ -21,8 +19,8 @@ const (
 // did [scale_down_finishes_requests].
 func (s *service) linger(t *api.Task) bool {
 	end := t.StopSince.AsTime().Add(maxLinger)
-	isBusy := s.followed.InFlight[t.Id] > 0 || state.IsLingering(t) && !s.applied(t) // a new leader has no reports yet
-	if !isBusy || !s.now.Before(end) || !s.isScaledAway(t) || s.isAwaited(t) {
+	isBusy := s.followed.InFlight[t.Id] > 0 || !s.applied(t) // a new leader has no reports yet
+	if !isBusy || !s.now.Before(end) || !s.mayLinger(t) || s.isAwaited(t) {
 		return false
 	}
 	if !state.IsLingering(t) {
@@ -34,10 +32,10 @@ func (s *service) linger(t *api.Task) bool {
 	return true
 }
 
-// isScaledAway reports whether a task stops only because the count has fallen, and its service leaves the time to orch.
-func (s *service) isScaledAway(t *api.Task) bool {
-	return s.svc.Spec.Mode == api.ModeReplicated && phrase.Same(t.StopReasonPhrase, phrase.SlotUnwanted) &&
-		t.Version == s.svc.Version && s.svc.Spec.Task.GetDrain().AsDuration() == defaultDrain &&
+// mayLinger reports whether a task stops only because the count has fallen, and its service sets no drain.
+func (s *service) mayLinger(t *api.Task) bool {
+	return s.svc.Spec.Mode == api.ModeReplicated && state.IsScaledAway(t) &&
+		t.Version == s.svc.Version && s.svc.Spec.Task.GetDrain().AsDuration() == state.DefaultDrain &&
 		s.view.Cluster().GetVersion() >= lingeringSet
 }
 
