@@ -140,7 +140,7 @@ var serviceFunc = &Func{
 			Doc: "How long to wait for in-flight connections and requests after a task is taken out of rotation, " +
 				"before sending the stop signal. If there are none, the signal is sent immediately. Uploads, " +
 				"streams and WebSockets that last longer are cut, which the event task.cut reports. With the " +
-				"default value, a task without local data that is only scaled away gets up to 1h."},
+				"value 10s, even if you set it, a task without local data that is only scaled away gets up to 1h."},
 	}, running...),
 	Elsewhere: elsewhere,
 	Example: `web = service(
