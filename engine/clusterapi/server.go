@@ -169,6 +169,7 @@ func (s *Server) Info(
 	}
 	if id := ca.From(ctx); !id.Local {
 		info.Stacks = v.Operator(id.ID).GetStacks()
+		info.MaxTtl = v.Allowance(holderOf(ctx, v)).GetTtl()
 	}
 	if s.Condition != nil {
 		s.Condition(info)

@@ -95,8 +95,7 @@ func TestFlagsOfDocker(t *testing.T) {
 		append(asTeam, "wait")...)...)
 	once(0, "done\n", append(asTeam, "out=done")...)
 	c.Orch("operator", "limit", "team", "--ttl", "2h")
-	once(1, "--ttl 0`\n", append(asTeam, "out=done")...)
-	once(0, "done\n", append([]string{"--ttl", "1h"}, append(asTeam, "out=done")...)...)
+	once(0, "done\n", append(asTeam, "out=done")...)
 	if out := c.Orch("stack", "ls") + c.Orch("secret", "ls"); strings.Contains(out, "once-") {
 		t.Errorf("it leaves something behind:\n%s", out)
 	}

@@ -24,7 +24,6 @@ import (
 
 func runOnceCommand() *cobra.Command {
 	f := &serviceFlags{}
-	var ttl time.Duration
 	cmd := &cobra.Command{
 		Use:   "run-once [flags] IMAGE [COMMAND...]",
 		Short: "Run a command in a new task, print its output and remove the task",
@@ -39,7 +38,6 @@ matches one of your patterns, and your grants and limits apply.`,
 		Args: cli.AtLeastOne("an image"),
 	}
 	f.add(cmd)
-	cmd.Flags().DurationVar(&ttl, "ttl", 0, "remove the task after this `time`, even if it still runs")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		stack, service := "once-"+strings.ToLower(rand.Text()[:6]), imageName(args[0])
 		project, err := f.project(stack, service, args, object{
@@ -48,15 +46,15 @@ matches one of your patterns, and your grants and limits apply.`,
 		if err != nil {
 			return cli.Exit(2, "orch: "+err.Error())
 		}
-		patterns, err := ownStacks(cmd.Context())
+		info, err := callerInfo(cmd.Context())
 		if err != nil {
 			return err
 		}
-		if project.Name, err = nameWithin(patterns, stack); err != nil {
+		if project.Name, err = nameWithin(info.GetStacks(), stack); err != nil {
 			return err
 		}
 		options := compose.Options{Deploy: true, OwnSecrets: true}
-		if ttl != 0 {
+		if ttl := info.GetMaxTtl().AsDuration(); ttl > 0 {
 			options.TTL = ttl.String()
 		}
 		p, err := importFlags(cmd, project, options)
@@ -113,8 +111,8 @@ func runOnce(cmd *cobra.Command, p *compose.Playbook, path, job string) error {
 		return err
 	}
 	if _, err := apply(ctx, client, request); err != nil {
-		if why := clients.Explain(err); strings.Contains(why, "memory_limit") || strings.Contains(why, " ttl ") {
-			fmt.Fprintln(cmd.ErrOrStderr(), "With this command, --limit-memory sets memory_limit and --ttl sets ttl.")
+		if strings.Contains(clients.Explain(err), "memory_limit") {
+			fmt.Fprintln(cmd.ErrOrStderr(), "With this command, --limit-memory sets memory_limit.")
 		}
 		return applyError(err)
 	}

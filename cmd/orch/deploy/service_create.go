@@ -76,14 +76,14 @@ with ` + "`orch deploy`" + `.`,
 		if err != nil {
 			return cli.Exit(2, "orch: "+err.Error())
 		}
-		var patterns []string
+		var info *api.InfoResponse
 		if !show {
-			if patterns, err = ownStacks(cmd.Context()); err != nil {
+			if info, err = callerInfo(cmd.Context()); err != nil {
 				return err
 			}
 		}
 		// An operator who is limited to stacks can't create secrets of the cluster.
-		p, err := importFlags(cmd, project, compose.Options{Deploy: true, OwnSecrets: len(patterns) > 0})
+		p, err := importFlags(cmd, project, compose.Options{Deploy: true, OwnSecrets: len(info.GetStacks()) > 0})
 		if err != nil {
 			return err
 		}
@@ -102,8 +102,8 @@ with ` + "`orch deploy`" + `.`,
 	return cmd
 }
 
-// ownStacks returns the patterns of the stacks that the operator is limited to, if any.
-func ownStacks(ctx context.Context) ([]string, error) {
+// callerInfo returns the cluster's information, which has the operator's limits, or nil if there is no cluster.
+func callerInfo(ctx context.Context) (*api.InfoResponse, error) {
 	client, err := clients.Connect(ctx)
 	if errors.Is(err, clients.ErrNoCluster) {
 		return nil, nil
@@ -115,7 +115,7 @@ func ownStacks(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.Msg.Stacks, nil
+	return r.Msg, nil
 }
 
 // importFlags returns the playbook of a project that was made from flags.
