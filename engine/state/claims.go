@@ -8,8 +8,8 @@ import (
 	"orch/engine/spec"
 )
 
-// A rule between stacks must hold for all that a stack can come to run by itself, because nobody can refuse an
-// automatic rollback or the start of a queued release.
+// A rule between stacks must hold for every spec that a stack may run without another command, because nobody can
+// refuse an automatic rollback or the start of a queued release.
 
 // PossibleSpecs returns the specs that the services of a stack have, followed by the ones that they can get without
 // another release or a retry. It ignores whether the stack is stopped, and may return equal specs.
@@ -53,23 +53,31 @@ func (v View) PossibleSpecs(stack string) (all []*api.ServiceSpec) {
 	return all
 }
 
-// claimKeys returns the keys of servicesByFeature for published ports and the host names of routes.
-func claimKeys(ports []*api.PortSpec, routes ...*api.RouteSpec) (keys []string) {
+// claimKeys returns the keys that published ports and routes have in servicesByFeature, and the keys of the ones that
+// they may conflict with. Thousands of routes can share a host name, so paths have their own keys.
+func claimKeys(ports []*api.PortSpec, routes ...*api.RouteSpec) (own, rival []string) {
 	for _, p := range ports {
 		if p.Publish > 0 {
-			keys = append(keys, "port:"+itoa(uint64(p.Publish)))
+			key := "port:" + itoa(uint64(p.Publish))
+			own, rival = append(own, key), append(rival, key)
 		}
 	}
 	for _, r := range routes {
 		for _, name := range spec.RouteNames(r) {
-			keys = append(keys, "host:"+name)
+			path, anyPath, allPaths := "path:"+name+r.Path, "any-path:"+name, "all-paths:"+name
+			if name == r.Host && spec.SeesRequests(r) {
+				own, rival = append(own, anyPath, path), append(rival, allPaths, path)
+			} else { // as in spec.RouteClash
+				own, rival = append(own, anyPath, allPaths), append(rival, anyPath)
+			}
 		}
 	}
-	return keys
+	return own, rival
 }
 
-// claimants returns the services of other stacks that have one of the keys, sorted by id.
-func (v View) claimants(stack string, keys []string) (all []*api.Service) {
+// claimants returns the services of other stacks that have one of the port numbers or routes, sorted by id.
+func (v View) claimants(stack string, ports []*api.PortSpec, routes ...*api.RouteSpec) (all []*api.Service) {
+	_, keys := claimKeys(ports, routes...)
 	for _, key := range keys {
 		all = append(all, find[*api.Service](v, servicesByFeature, key)...)
 	}
@@ -78,7 +86,7 @@ func (v View) claimants(stack string, keys []string) (all []*api.Service) {
 	return slices.Compact(all)
 }
 
-// Claimants returns the services of other stacks that have a service's port numbers or host names, sorted by id.
+// Claimants returns the services of other stacks that have a service's port numbers or routes, sorted by id.
 func (v View) Claimants(svc *api.Service) []*api.Service {
-	return v.claimants(svc.Stack, claimKeys(svc.GetSpec().GetPorts(), svc.GetSpec().GetRoutes()...))
+	return v.claimants(svc.Stack, svc.GetSpec().GetPorts(), svc.GetSpec().GetRoutes()...)
 }

@@ -31,7 +31,7 @@ func (v View) Rivals(svc *api.Service, r *api.RouteSpec) []Rival {
 
 // AllRivals also returns the rivals without a hand-over, such as a stack that has got the route of a stopped one.
 func (v View) AllRivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
-	for _, other := range v.claimants(svc.Stack, claimKeys(nil, r)) {
+	for _, other := range v.claimants(svc.Stack, nil, r) {
 		for _, theirs := range other.Spec.GetRoutes() {
 			if spec.RouteClash(r, theirs) != "" {
 				all = append(all, Rival{other, theirs, v.prevails(other, theirs, svc, r)})

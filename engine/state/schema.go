@@ -99,7 +99,7 @@ const withRoutes, withAlerts, withAutoscale = "routes", "alerts", "autoscale"
 const takesOverIn, takesOverHost = "take-over-in:", "take-over-host:"
 
 func featuresOf(s *api.Service) []string {
-	all := claimKeys(s.Spec.GetPorts(), s.Spec.GetRoutes()...)
+	all, _ := claimKeys(s.Spec.GetPorts(), s.Spec.GetRoutes()...)
 	for _, r := range s.Spec.GetRoutes() {
 		if r.TakeOver != "" {
 			all = append(all, takesOverIn+s.Stack, takesOverHost+r.Host)
