@@ -1,6 +1,8 @@
 package clusterapi_test
 
 import (
+	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -10,7 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
 	"orch/engine/control/status"
+	"orch/engine/spec"
 )
 
 // claimDesk deploys stacks whose service web may have a port or a route that only one stack can have.
@@ -73,6 +77,28 @@ func TestOnlyOneRunningStackHasAPortOrARoute(t *testing.T) {
 			require.False(d, d.View().Stack("b").Stopped)
 			back := connect.NewRequest(&api.RollbackStackRequest{Stack: "b", Release: 1})
 			require.ErrorContains(d, errorOf(d.RollbackStack(d.Context(), back)), d.what)
+		},
+		"removal during an update of a stopped stack": func(d claimDesk) {
+			d.giveAway()
+			remove := &api.SetStack{Name: "a", Action: api.StackRemove}
+			d.world.State.Apply(d.View().Index()+1, &api.Command{Kind: &api.Command_SetStack{SetStack: remove}})
+			require.True(d, d.View().Stack("a").GetRemoved(), "any release starts it again")
+			require.ErrorContains(d, draft.CheckClaims(d.View(), d.with("a", "web:1"), true), d.what)
+		},
+		"undoing a move": func(d claimDesk) {
+			rollBack := func(stack string) error {
+				r := &api.RollbackStackRequest{Stack: stack}
+				return errorOf(d.RollbackStack(d.Context(), connect.NewRequest(r)))
+			}
+			d.finish(d.with("a", "web:1"))
+			d.finish(d.without("b", "web:1"))
+			d.finish(d.without("a", "web:1"))
+			d.finish(d.with("b", "web:2"))
+			d.world.Hold("b/", api.TaskState_TASK_STATE_RUNNING)
+			require.NoError(d, rollBack("b"))
+			require.ErrorContains(d, rollBack("a"), "`orch stack stop b`")
+			require.NoError(d, d.set("b", api.StackStop))
+			require.NoError(d, rollBack("a"))
 		},
 		"automatic rollback": func(d claimDesk) {
 			d.finish(d.with("a", "web:1"))
@@ -153,4 +179,44 @@ func TestMemoryCountsWhileARollbackCanNeedIt(t *testing.T) {
 	d.world.Release("s/")
 	require.NoError(t, d.world.Advance(time.Hour))
 	require.NoError(t, deploy("s2", 90))
+}
+
+func TestARetryNeedsTheGrantsOfItsRelease(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.allow(&api.Allowance{})
+	signal := func(signal string) error {
+		r := &api.SignalRolloutRequest{Service: "s/web", Signal: signal}
+		return errorOf(d.SignalRollout(d.ci, connect.NewRequest(r)))
+	}
+	d.must(stackOf("s", container("web")))
+	require.NoError(t, d.world.Advance(time.Hour))
+	d.world.Hold("s/web.1#2", api.TaskState_TASK_STATE_RUNNING)
+	next := stackOf("s", privilegedService("web"))
+	next.OnFailure = api.OnFailureContinue
+	d.must(next)
+	require.NoError(t, signal(api.SignalAbort))
+	d.world.Release("s/web.1#2")
+	require.NoError(t, d.world.Advance(time.Hour))
+	d.wantGrant("privileged", func() error { return signal(api.SignalRetry) })
+}
+
+// Each status looks at the claimants, so they must not grow with the services that merely share a host name.
+func TestOnlyClashingRoutesAreClaimants(t *testing.T) {
+	d := newDesk(t)
+	for i, r := range []*api.RouteSpec{
+		{Host: "shop.test", Path: "/"}, {Host: "shop.test", Path: "/a"}, {Host: "shop.test", Path: "/ab"},
+		{Host: "shop.test", Path: "/a", Prefix: true}, {Host: "shop.test", Path: "/", Tls: api.TLSPassthrough},
+		{Host: "new.test", Path: "/a", RedirectFrom: []string{"shop.test"}}, {Host: "new.test", Path: "/"},
+	} {
+		web := container("web")
+		withRoute(web, r)
+		require.NoError(t, errorOf(d.world.Apply(stackOf(fmt.Sprint("s", i), web), "run")))
+	}
+	v := d.View()
+	for _, a := range v.Services() {
+		for _, b := range v.Services() {
+			want := a != b && spec.RouteClash(a.Spec.Routes[0], b.Spec.Routes[0]) != ""
+			require.Equal(t, want, slices.Contains(v.Claimants(a), b), "%s and %s", a.Id, b.Id)
+		}
+	}
 }

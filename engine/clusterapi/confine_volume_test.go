@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // newHookDesk returns a cluster in which an admin has added a privileged service to stack s. It mounts s/hooks, and an
@@ -27,6 +28,16 @@ func newHookDesk(t *testing.T) confinedDesk {
 	return d
 }
 
+// wantGrant checks that an action is refused until the operator has a grant.
+func (d confinedDesk) wantGrant(grant string, act func() error) {
+	d.Helper()
+	err := act()
+	wantDenied(d.T, err)
+	require.ErrorContains(d, err, "`orch operator allow ci "+grant+"`")
+	d.allow(&api.Allowance{Grants: []string{grant}})
+	require.NoError(d, act())
+}
+
 func volumeRequest(id string) *connect.Request[api.VolumeRequest] {
 	return connect.NewRequest(&api.VolumeRequest{Volume: id})
 }
@@ -39,6 +50,11 @@ func TestReplacingDataNeedsTheGrantsOfItsServices(t *testing.T) {
 	importHooks := func(d confinedDesk) error { return errorOf(d.ImportVolume(d.ci, hooks)) }
 	stop := func(d confinedDesk) error { return d.world.SetStack("s", api.StackStop) }
 	lose := func(d confinedDesk) error { return d.world.NodeDown(d.View().Copies("s/hooks")[0].NodeName) }
+	scaleToZero := func(d confinedDesk) error {
+		s := proto.CloneOf(d.View().Release("s", 2).Spec)
+		spec.Find(s.Services, "root").Replicas = 0
+		return errorOf(d.world.Apply(s, "run"))
+	}
 	replace := func(d confinedDesk) error {
 		require.NoError(d, d.world.Import("s/hooks", ""))
 		require.NoError(d, d.world.Advance(time.Hour))
@@ -52,6 +68,9 @@ func TestReplacingDataNeedsTheGrantsOfItsServices(t *testing.T) {
 		"recover":              {lose, restore(&api.RestoreVolumeRequest{Volume: "s/hooks", Recover: true})},
 		"abandon":              {lose, func(d confinedDesk) error { return errorOf(d.AbandonVolume(d.ci, hooks)) }},
 		"undelete":             {replace, func(d confinedDesk) error { return errorOf(d.UndeleteVolume(d.ci, hooks)) }},
+		"rm": {scaleToZero, func(d confinedDesk) error {
+			return errorOf(d.RemoveVolume(d.ci, connect.NewRequest(&api.RemoveVolumeRequest{Volume: "s/hooks"})))
+		}},
 		"adopt": {replace, func(d confinedDesk) error {
 			r := &api.VolumeRequest{Volume: "s/hooks", Generation: new(uint64), DryRun: true}
 			return errorOf(d.AdoptVolume(d.ci, connect.NewRequest(r)))
@@ -63,11 +82,7 @@ func TestReplacingDataNeedsTheGrantsOfItsServices(t *testing.T) {
 				require.NoError(t, c.before(d))
 				require.NoError(t, d.world.Advance(time.Minute))
 			}
-			err := c.act(d)
-			wantDenied(t, err)
-			require.ErrorContains(t, err, "`orch operator allow ci privileged`")
-			d.allow(&api.Allowance{Grants: []string{"privileged"}})
-			require.NoError(t, c.act(d))
+			d.wantGrant("privileged", func() error { return c.act(d) })
 		})
 	}
 }
@@ -85,4 +100,30 @@ func TestAnAdminsImportTakesNoArchiveWithoutTheGrants(t *testing.T) {
 	require.NoError(t, err)
 	upload := &api.OpenTunnelRequest{Target: "s/hooks", Archive: &api.TunnelArchive{Operation: r.Msg.Operation}}
 	wantDenied(t, errorOf(d.OpenTunnel(d.ci, connect.NewRequest(upload))))
+}
+
+func TestARollbackWithDataNeedsTheGrantsOfTheRunningServices(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.allow(&api.Allowance{})
+	for _, db := range []*api.ServiceSpec{container("db"), privilegedService("db")} {
+		db.Task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: "data", Target: "/d"}}
+		db.Update = &api.RolloutPolicy{Parallelism: "1", Order: api.OrderStopFirst, Snapshot: []string{"data"}}
+		s := stackOf("s", db)
+		s.Volumes = []*api.VolumeSpec{{Name: "data"}}
+		d.must(s)
+		require.NoError(t, d.world.Advance(time.Hour))
+	}
+	back := connect.NewRequest(&api.RollbackStackRequest{Stack: "s", Release: 1, Data: true})
+	d.wantGrant("privileged", func() error { return errorOf(d.RollbackStack(d.ci, back)) })
+}
+
+func TestMovingAFolderNeedsItsGrant(t *testing.T) {
+	d, db := newConfinedDesk(t), container("db")
+	d.allow(&api.Allowance{})
+	db.Task.Mounts = []*api.Mount{{Type: api.MountBind, Source: "/srv/db", Target: "/d", Create: true}}
+	require.NoError(t, errorOf(d.world.Apply(stackOf("s", db), "run")))
+	require.NoError(t, d.world.Advance(time.Hour))
+	require.Len(t, d.View().VolumesOf("s"), 1)
+	move := connect.NewRequest(&api.MoveVolumeRequest{Volume: d.View().VolumesOf("s")[0].Id})
+	d.wantGrant("bind:/srv/db", func() error { return errorOf(d.MoveVolume(d.ci, move)) })
 }

@@ -10,14 +10,14 @@ import (
 	"orch/engine/state"
 )
 
-// CheckClaims refuses the ports and routes that another stack has, or can get by itself. A stack has none while it is
-// stopped. A conflict that the stack runs with already is left to doctor, so that it can't block a rollback.
+// CheckClaims refuses the ports and routes that another stack has or reserves. A stack has none while it is
+// stopped. A conflict that already exists is left to doctor, so that it can't block a rollback.
 func CheckClaims(v state.View, next *api.StackSpec, keepStopped bool) error {
 	claiming := slices.DeleteFunc(slices.Clone(next.Services), func(s *api.ServiceSpec) bool {
 		return len(s.Routes) == 0 && !slices.ContainsFunc(s.Ports, func(p *api.PortSpec) bool { return p.Publish > 0 })
 	})
 	isStopped := v.Stack(next.Name).GetStopped()
-	if len(claiming) == 0 || isStopped && keepStopped {
+	if len(claiming) == 0 || isStopped && keepStopped && !v.Stack(next.Name).Removed {
 		return nil
 	}
 	c := &claimCheck{next: next, seen: map[[3]string]bool{}}
@@ -88,6 +88,7 @@ func (c *claimCheck) conflicts(svc *api.ServiceSpec, stack string, other *api.Se
 		}
 		if !isPresent {
 			theirs = "reserves until a release without it has succeeded"
+			way = fmt.Sprintf("wait for that, or free it now with `orch stack stop %s`", stack)
 		}
 		c.add(x.Origin, "service %q %s %s, which service %q of stack %q %s: %s",
 			svc.Name, ours, x.What, other.Name, stack, theirs, way)
