@@ -127,7 +127,7 @@ var may = map[string][]string{
 	},
 	"engine/security/grants": {
 		"engine/api", "engine/spec", "engine/state", "engine/security/confine", "engine/security/seal",
-		"engine/security/registry", "internal/spelling",
+		"engine/security/registry", "engine/security/cilogin", "internal/spelling",
 	},
 	"engine/security/registry": {
 		"engine/api", "engine/spec", "engine/state", "engine/security/access", "engine/security/ca",

@@ -237,3 +237,19 @@ func TestRegistriesInUseAreInherited(t *testing.T) {
 	deploy("a4", "", `image: "late.test/web"`)
 	check()
 }
+
+func TestATrustRuleInheritsTheRegistriesOfItsRepository(t *testing.T) {
+	c := newCluster(t, "version: 11 grants_recorded: true")
+	for _, r := range [][3]string{
+		{"shop", "a.test", "1"}, {"previews", "a.test", "1"}, {"neighbor", "a.test", "2"}, {"stranger", "b.test", "1"},
+	} {
+		c.do(`put_ci_rule {name: %q provider: "github" issuer: %q claims {key: "repository_id" value: %q}
+			role: "deploy" stacks: %[1]q}`, r[0], r[1], r[2])
+	}
+	c.do(`put_release {versions {key: "web" value: "1"} release {stack: "shop"
+		spec {name: "shop" services {name: "web" task {image: "own.test/web" privileged: true}}}}}`)
+	c.upgrade()
+	require.Equal(t, []string{"registry:own.test"}, c.View().Allowance("trust:previews").GetInherited())
+	require.Nil(t, c.View().Allowance("trust:neighbor"))
+	require.Nil(t, c.View().Allowance("trust:stranger"))
+}

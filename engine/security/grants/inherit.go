@@ -51,13 +51,14 @@ func (u Upgrade) Allowance(v state.View, holder string) *api.Allowance {
 	}
 	a := proto.CloneOf(cmp.Or(v.Allowance(holder), &api.Allowance{Holder: holder}))
 	patterns, _ := v.HolderStacks(holder)
+	related := slices.Concat(patterns, repositoryStacks(v, holder))
 	var stacks, inherited []string
 	for _, st := range v.Stacks() {
-		if st.Removed || !Matches(patterns, st.Name) {
+		if st.Removed || !Matches(related, st.Name) {
 			continue
 		}
 		inherited = append(inherited, usedRegistries(v, st)...)
-		if !c.GetGrantsRecorded() {
+		if !c.GetGrantsRecorded() && Matches(patterns, st.Name) {
 			stacks, inherited = append(stacks, st.Name), append(inherited, u.used(v, st, holder)...)
 		}
 	}

@@ -2,8 +2,10 @@ package grants
 
 import (
 	"slices"
+	"strings"
 
 	"orch/engine/api"
+	"orch/engine/security/cilogin"
 	"orch/engine/security/confine"
 	"orch/engine/security/registry"
 	"orch/engine/spec"
@@ -39,4 +41,21 @@ func usedRegistries(v state.View, st *api.Stack) (all []string) {
 		}
 	}
 	return all
+}
+
+// repositoryStacks returns the patterns of all trust rules for the same repository, if a holder is a trust rule. A rule
+// for previews may have no stack during the upgrade, but it deploys the same images as the other rules.
+func repositoryStacks(v state.View, holder string) (patterns []string) {
+	name, isRule := strings.CutPrefix(holder, state.TrustHolder)
+	own := v.CiRule(name)
+	p, err := cilogin.ProviderOf(own.GetProvider())
+	if !isRule || err != nil {
+		return nil
+	}
+	for _, r := range v.CiRules() {
+		if r.Issuer == own.Issuer && r.Claims[p.Repository] == own.Claims[p.Repository] {
+			patterns = append(patterns, r.Stacks...)
+		}
+	}
+	return patterns
 }
