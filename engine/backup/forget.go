@@ -25,7 +25,7 @@ func (p *pass) scheduleForget(s *subject) {
 		return
 	}
 	if p.leap != 0 {
-		p.awaitsState = true // nothing else has a stack that is gone looked at again
+		p.awaitsState = true // no other event revisits a stack that is gone
 		return
 	}
 	for _, target := range p.v.BackupTargets() {

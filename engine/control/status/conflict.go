@@ -9,7 +9,7 @@ import (
 	"orch/engine/state"
 )
 
-// conflicts returns ServiceStatus.conflicts. Only older engines have let them arise.
+// conflicts returns ServiceStatus.conflicts. Only older engines allowed them.
 func conflicts(v state.View, svc *api.Service) (all map[string]string) {
 	isRunning := func(s *api.Service) bool { return !s.Removed && !v.Stack(s.Stack).GetStopped() }
 	for _, other := range v.Claimants(svc) {
