@@ -77,12 +77,19 @@ func (w *World) NodeDown(name string) error {
 
 // NodeRemove removes a node from the cluster.
 func (w *World) NodeRemove(name string) error {
-	id := w.node(name)
-	_, err := w.Propose(&api.Command{Kind: &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: id}}})
-	delete(w.agents, id)
-	set(&w.removed, id, true)
-	w.review()
+	_, err := w.Propose(&api.Command{Kind: &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: w.node(name)}}})
 	return err
+}
+
+// dropAgents ends the agents of the nodes that an entry has removed.
+func (w *World) dropAgents(deltas []state.Delta) {
+	for _, d := range deltas {
+		if gone, is := d.Before.(*api.Node); is && d.After == nil {
+			delete(w.agents, gone.Id)
+			set(&w.removed, gone.Id, true)
+			w.review()
+		}
+	}
 }
 
 // Abandon gives up the volumes on a removed node.

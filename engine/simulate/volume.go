@@ -20,7 +20,7 @@ var volumeLoops = []func(state.View, time.Time) ([]*api.Command, time.Time){
 }
 
 // tend runs each of the volumeLoops once, if the cluster has volumes or has yet to record them, then those for
-// backups, the one that wakes services, and the expiry of stacks.
+// backups, the one that wakes services, the expiry of stacks, and w.Loops.
 func (w *World) tend() (worked bool, err error) {
 	w.volumesWake = time.Time{}
 	loops := volumeLoops
@@ -35,7 +35,7 @@ func (w *World) tend() (worked bool, err error) {
 	if w.Expires {
 		loops = append(loops, release.Expire)
 	}
-	for _, next := range loops {
+	for _, next := range append(loops, w.Loops...) {
 		commands, wake := next(w.State.View(), w.Now)
 		if !wake.IsZero() && (w.volumesWake.IsZero() || wake.Before(w.volumesWake)) {
 			w.volumesWake = wake

@@ -27,6 +27,8 @@ type World struct {
 	NextWake func() time.Time
 	// Expires has stacks removed when their ttl has passed. Plans leave it unset: they show only the release.
 	Expires bool
+	// Loops has further loops of the leader, which plans and playbooks' tests don't need.
+	Loops []func(state.View, time.Time) ([]*api.Command, time.Time)
 	// Planned is called with each pass before its changes are applied.
 	Planned func(control.Pass)
 	// Committed is called after every entry; an error stops the run.
@@ -117,6 +119,7 @@ func (w *World) Propose(c *api.Command) (state.Result, error) {
 	if r.Err != nil {
 		return r, r.Err
 	}
+	w.dropAgents(r.Deltas)
 	w.rouse(r.Deltas)
 	w.noteBackups(r.Deltas)
 	if w.Committed != nil {

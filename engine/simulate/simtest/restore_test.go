@@ -13,6 +13,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/backup"
 	"orch/engine/simulate"
+	"orch/engine/simulate/simtest"
 	"orch/engine/state"
 )
 
@@ -97,7 +98,7 @@ func faultsOf(host string) map[string]func(*trial) {
 // current returns the row of "data" that tasks use, and what its copy really holds.
 func (r *trial) current() (*api.Volume, []simulate.Write) {
 	row := slices.DeleteFunc(r.State.View().Copies(volumeID("data")), (*api.Volume).InTrash)[0]
-	copies := r.oracle.named(row.NodeName, nameOnDisk(row))
+	copies := r.oracle.Named(row.NodeName, simtest.NameOnDisk(row))
 	return row, copies[len(copies)-1].Writes
 }
 

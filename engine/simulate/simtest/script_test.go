@@ -48,7 +48,7 @@ func transcripts(t *testing.T, root string, strategy rollout.Strategy, changesLe
 		s.Committed = func(v state.View, deltas []state.Delta) error {
 			for _, d := range deltas {
 				if gone, is := d.Before.(*api.Node); is && d.After == nil && s.oracle != nil {
-					s.oracle.removed(gone)
+					s.oracle.Removed(gone)
 				}
 				s.describeScale(d)
 				if text := s.Describe(d); text != "" {
@@ -70,8 +70,8 @@ func transcripts(t *testing.T, root string, strategy rollout.Strategy, changesLe
 			} else if err := simtest.Honest(s.World); err != nil {
 				t.Errorf("%s: %v", d.Pos, err)
 			}
-			if s.oracle != nil && s.oracle.mistake != nil {
-				t.Fatalf("%s: %v", d.Pos, s.oracle.mistake)
+			if s.oracle != nil && s.oracle.Mistake != nil {
+				t.Fatalf("%s: %v", d.Pos, s.oracle.Mistake)
 			}
 			return s.text()
 		})
@@ -82,7 +82,7 @@ const stack = "app"
 
 type session struct {
 	*simulate.World
-	oracle *oracle // may be nil
+	oracle *simtest.Oracle // may be nil
 	probes []string
 	// followed is how far nodes that lag have come.
 	followed state.Followed

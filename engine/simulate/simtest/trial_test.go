@@ -19,7 +19,7 @@ import (
 type trial struct {
 	*simulate.World
 	t      failer
-	oracle *oracle
+	oracle *simtest.Oracle
 	story  []string
 	// pauseAt is the entry after which the leader and the agents are interrupted; 0: none.
 	pauseAt int
@@ -38,7 +38,7 @@ var (
 
 func newTrial(t failer, w *simulate.World) *trial {
 	w.Strategy, w.JobsEnd = simtest.Rolling{}, true
-	r := &trial{World: w, t: t, oracle: newOracle(w)}
+	r := &trial{World: w, t: t, oracle: simtest.NewOracle(w)}
 	w.Committed = r.committed
 	for _, host := range hosts {
 		r.check(w.NodeUp(&api.Node{Id: host}))
@@ -48,46 +48,15 @@ func newTrial(t failer, w *simulate.World) *trial {
 
 func (r *trial) committed(_ state.View, deltas []state.Delta) error {
 	for _, d := range deltas {
-		if gone, is := d.Before.(*api.Node); is && d.After == nil {
-			r.oracle.removed(gone)
-		}
-		svc, _ := d.After.(*api.Service)
-		if svc.GetRemoved() || svc.GetStableVersion() != "" && svc.Version != svc.StableVersion {
-			r.oracle.releaseHosts()
-		}
 		if text := r.Describe(d); text != "" {
 			r.story = append(r.story, "    "+strings.ReplaceAll(text, "\n", "\n    "))
 		}
 	}
-	rewinds := false
-	for _, d := range deltas {
-		before, _ := d.Before.(*api.Volume)
-		after, _ := d.After.(*api.Volume)
-		if state.VolumeSnapshotOf(before) != nil && after != nil && !after.InTrash() &&
-			!r.asking {
-			r.oracle.rewound(before)
-			rewinds = true
-		}
-	}
-	for _, chosen := range []bool{false, true} { // a copy may take the place of one with the same content
-		for _, d := range deltas {
-			before, _ := d.Before.(*api.Volume)
-			after, _ := d.After.(*api.Volume)
-			op := after.GetOperation()
-			commits := op.Committed() && before.Busy() && !before.Operation.Committed()
-			switch {
-			case chosen != (after != nil && !after.InTrash()):
-			case commits && op.Kind == api.OperationMove:
-				r.oracle.moved(before, after)
-			case commits || r.asking || rewinds:
-				r.oracle.answered(before, after)
-			}
-		}
-	}
+	r.oracle.Committed(deltas, func(*api.Volume) bool { return r.asking })
 	if r.Entries == r.pauseAt {
 		return errPaused
 	}
-	return r.oracle.mistake
+	return r.oracle.Mistake
 }
 
 func (r *trial) tell(format string, args ...any) {
@@ -99,7 +68,7 @@ func (r *trial) check(err error) {
 	if errors.Is(err, errPaused) {
 		err = nil
 	}
-	if err = cmp.Or(r.oracle.mistake, err); err != nil {
+	if err = cmp.Or(r.oracle.Mistake, err); err != nil {
 		r.t.Helper()
 		r.t.Fatalf("%v\n\n%s\n\n%s\n%s\n%s", err, strings.Join(r.story, "\n"), r.Show(), r.ShowVolumes(), r.ShowDisks())
 	}
@@ -129,16 +98,6 @@ func (r *trial) run(d time.Duration, entries int) (paused bool) {
 	r.pauseAt = 0
 	r.check(err)
 	return err != nil
-}
-
-// destroy erases a copy, or all copies of a host if name is empty.
-func (r *trial) destroy(host, name string) {
-	for _, c := range r.Copies() {
-		if c.Host == host && (name == "" || c.Name == name) {
-			r.oracle.destroying(c)
-		}
-	}
-	r.Erase(host, name)
 }
 
 // heal ends all faults but the loss of data, and lets the cluster come to rest.

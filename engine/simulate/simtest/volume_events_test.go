@@ -14,6 +14,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/simulate"
+	"orch/engine/simulate/simtest"
 	"orch/engine/spec"
 )
 
@@ -87,7 +88,7 @@ func (c *chance) deploy(s *api.StackSpec) {
 			}
 			if m.Type == api.MountVolume && spec.DeclaredVolume(s, m.Source) == nil {
 				v := &api.VolumeSpec{Name: m.Source, Backup: rareBackup(svc.Name, c.backups)}
-				if s.Volumes = append(s.Volumes, v); isTemporary(volumeID(v.Name)) {
+				if s.Volumes = append(s.Volumes, v); simtest.IsTemporary(volumeID(v.Name)) {
 					v.OnRemove = api.OnRemoveDelete
 				}
 			}
@@ -209,8 +210,8 @@ func (c *chance) move() {
 // reshaping events change who mounts what. A plan would refuse some of them, but these tests make no plan.
 var reshaping = events{
 	"rename": func(c *chance) { c.edit(func(s *api.ServiceSpec) { s.Name += "x" }) },
-	"mount":  func(c *chance) { c.oracle.reshaping(); c.edit(c.drawMounts) },
-	"other":  func(c *chance) { c.oracle.reshaping(); c.deploy(c.drawPlaybook()) },
+	"mount":  func(c *chance) { c.oracle.Reshaping(); c.edit(c.drawMounts) },
+	"other":  func(c *chance) { c.oracle.Reshaping(); c.deploy(c.drawPlaybook()) },
 }
 
 // harmful events may leave tasks waiting for an operator.
@@ -218,20 +219,20 @@ var harmful = events{
 	"wipe": func(c *chance) {
 		host := pick(c, "host", hosts...)
 		c.tell("disk-wipe %s", host)
-		c.destroy(host, "")
+		c.oracle.Destroy(host, "")
 	},
 	"replace": func(c *chance) { // by an empty folder, as when a disk isn't mounted, or by the operator's own data
 		host, name := pick(c, "host", hosts...), pick(c, "name", "/srv/files", "orch_app_data")
 		by := pick(c, "by", "", "operator")
 		c.tell("disk-put %s %s by %q", host, name, by)
 		// Without labels, the cluster can't tell the operator's data from what was there.
-		unlabelled := slices.ContainsFunc(c.oracle.named(host, name), func(old *simulate.Copy) bool {
+		unlabelled := slices.ContainsFunc(c.oracle.Named(host, name), func(old *simulate.Copy) bool {
 			return old.ID == "" || old.Unowned
 		})
-		if c.destroy(host, name); by != "" && unlabelled {
-			c.oracle.giveUp(host, name)
+		if c.oracle.Destroy(host, name); by != "" && unlabelled {
+			c.oracle.GiveUp(host, name)
 		}
-		c.oracle.history(c.PutCopy(host, name, by)).used = by != ""
+		c.oracle.Put(host, name, by)
 	},
 	"abandon the node": func(c *chance) {
 		host := pick(c, "host", hosts...)
@@ -254,7 +255,7 @@ func begin(t *rapid.T, w *simulate.World, unowned bool) *chance {
 	c.Break("bad", "it broke", -1, -1)
 	if unowned {
 		c.tell("disk-put c orch_app_data")
-		c.oracle.found(volumeID("data"), c.PutCopy("c", "orch_app_data", "operator"))
+		c.oracle.Found(volumeID("data"), c.PutCopy("c", "orch_app_data", "operator"))
 		c.run(0, 0)
 	}
 	for c.playbook == nil {

@@ -10,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/simulate"
+	"orch/engine/simulate/simtest"
 	"orch/engine/state"
 	"orch/engine/volume"
 )
@@ -28,7 +29,7 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 	}
 	switch d.Cmd {
 	case "oracle": // judges the tasks that start from now on; it isn't told of operators' commands or lost disks
-		s.oracle = newOracle(s.World)
+		s.oracle = simtest.NewOracle(s.World)
 	case "volumes":
 		s.out.WriteString(s.ShowVolumes())
 	case "disks":

@@ -29,27 +29,6 @@ func rollBackData(w *simulate.World, release uint64) (*api.StackSpec, error) {
 	return d.Release.Spec, err
 }
 
-// rewound checks that a restore which nobody has asked for drops nothing but the writes of migrations. A simulated task
-// only writes once it is ready, so all others have served.
-func (o *oracle) rewound(snap *api.Volume) {
-	for _, d := range o.sets {
-		if d.id != snap.Id || d.copy.Host != snap.NodeName {
-			continue
-		}
-		kept := o.named(snap.NodeName, nameOnDisk(snap))[0].Writes
-		for _, write := range d.writes {
-			if !slices.Contains(kept, write) && !strings.HasPrefix(write.By, stack+"/migrate.") {
-				o.failf("a rollback drops what %s has written to %s", write.By, where(d.copy))
-			}
-		}
-		for id, uses := range o.world.Mounted() {
-			if slices.ContainsFunc(uses, func(u simulate.Use) bool { return u.Copy == d.copy && !u.ReadOnly }) {
-				o.failf("a rollback replaces %s while %s may write to it", where(d.copy), id)
-			}
-		}
-	}
-}
-
 // snapshotStack returns a stack whose service web has an image, and takes a snapshot for its rollouts.
 func snapshotStack(shape, image string) *api.StackSpec {
 	data := []*api.Mount{{Type: api.MountVolume, Source: "data", Target: "/data"}}

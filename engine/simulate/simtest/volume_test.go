@@ -16,6 +16,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/simulate"
+	"orch/engine/simulate/simtest"
 )
 
 // Whatever happens short of the loss of a disk, tasks keep their data, and all of them run once the faults have ended.
@@ -61,7 +62,7 @@ func (c *chance) checkRecovers() {
 		idle := c.idle()
 		maps.DeleteFunc(idle, func(slot, why string) bool {
 			m := ambiguous.FindStringSubmatch(why)
-			return m == nil || !c.oracle.hasChoice(slot, m[1])
+			return m == nil || !c.oracle.HasChoice(slot, m[1])
 		})
 		if !c.followAdvice(idle) {
 			break
@@ -143,8 +144,8 @@ func TestAdoptEitherCopyBesideAGlobalService(t *testing.T) {
 			r.checkRunning()
 			require.Equal(t, node, r.Mounted()["app/db.1#1"][0].Copy.Host)
 			r.expire()
-			require.Len(t, r.oracle.named("a", "orch_app_data"), 1)
-			require.Len(t, r.oracle.named("b", "orch_app_data"), 1)
+			require.Len(t, r.oracle.Named("a", "orch_app_data"), 1)
+			require.Len(t, r.oracle.Named("b", "orch_app_data"), 1)
 		})
 	}
 }
@@ -161,7 +162,7 @@ func (c *chance) resolve() {
 
 // isEmpty reports whether nothing was ever written to the copy of a row.
 func (r *trial) isEmpty(row *api.Volume) bool {
-	return !slices.ContainsFunc(r.oracle.named(row.NodeName, nameOnDisk(row)), func(c *simulate.Copy) bool {
+	return !slices.ContainsFunc(r.oracle.Named(row.NodeName, simtest.NameOnDisk(row)), func(c *simulate.Copy) bool {
 		return len(c.Writes) > 0
 	})
 }
@@ -224,7 +225,7 @@ func (c *chance) finish() {
 		c.try(c.SetStack(stack, "start"))
 	}
 	c.run(time.Hour, 0)
-	c.oracle.checkTogether()
+	c.oracle.CheckTogether()
 	c.check(nil)
 }
 

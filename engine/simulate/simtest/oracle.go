@@ -1,4 +1,4 @@
-package simtest_test
+package simtest
 
 import (
 	"fmt"
@@ -8,15 +8,16 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/simulate"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
 // trashTime is how long data that was replaced or removed must stay on its disk.
 const trashTime = 48 * time.Hour
 
-// oracle judges what happens to data. It sees the disks, the tasks that mount them and the answers to an operator's
+// Oracle judges what happens to data. It sees the disks, the tasks that mount them and the answers to an operator's
 // commands. It never looks at what the cluster's rows say.
-type oracle struct {
+type Oracle struct {
 	world     *simulate.World
 	sets      []*dataset
 	copies    map[*simulate.Copy]*history
@@ -28,7 +29,7 @@ type oracle struct {
 	// unplanned is set once mounts have changed while a volume had several copies. Whether services can share those is
 	// for a plan to refuse, and these tests make none.
 	unplanned bool
-	mistake   error // the first one
+	Mistake   error // the first one
 }
 
 // dataset is data that tasks go on writing to, from one copy to the next. A volume has several if it has a copy for
@@ -58,21 +59,22 @@ type history struct {
 	moved     bool      // tasks have gone on with another copy
 }
 
-func newOracle(w *simulate.World) *oracle {
-	o := &oracle{
+// NewOracle returns an oracle that is the witness of a world. Pass it each entry with Committed.
+func NewOracle(w *simulate.World) *Oracle {
+	o := &Oracle{
 		world: w, copies: map[*simulate.Copy]*history{}, rejoined: map[string]bool{}, readsHost: map[string]bool{},
 	}
 	w.Witness = o
 	return o
 }
 
-func (o *oracle) failf(format string, args ...any) {
-	if o.mistake == nil {
-		o.mistake = fmt.Errorf(format, args...)
+func (o *Oracle) failf(format string, args ...any) {
+	if o.Mistake == nil {
+		o.Mistake = fmt.Errorf(format, args...)
 	}
 }
 
-func (o *oracle) history(c *simulate.Copy) *history {
+func (o *Oracle) history(c *simulate.Copy) *history {
 	if o.copies[c] == nil {
 		o.copies[c] = &history{}
 	}
@@ -91,7 +93,7 @@ func (d *dataset) isIn(c *simulate.Copy) bool {
 func (d *dataset) matters() bool { return len(d.writes) > 0 && !d.optional }
 
 // Started implements simulate.Witness.
-func (o *oracle) Started(t *api.Task, uses []simulate.Use) {
+func (o *Oracle) Started(t *api.Task, uses []simulate.Use) {
 	for _, u := range uses {
 		if o.readsHost[t.Id+u.ID] = o.isOfHost(t, u); o.readsHost[t.Id+u.ID] {
 			continue
@@ -105,17 +107,17 @@ func (o *oracle) Started(t *api.Task, uses []simulate.Use) {
 
 // isOfHost reports whether a task only reads a folder that no other service writes to on one node. That is
 // configuration of its host, not data.
-func (o *oracle) isOfHost(t *api.Task, u simulate.Use) bool {
+func (o *Oracle) isOfHost(t *api.Task, u simulate.Use) bool {
 	v := o.world.State.View()
 	svc := v.Service(t.ServiceId)
 	writes := func(s *api.ServiceSpec) bool {
 		other := s.Name != svc.GetName() && s.Mode != api.ModeGlobal
 		return other && slices.ContainsFunc(s.Task.Mounts, func(m *api.Mount) bool {
-			return !m.ReadOnly && volumeID(m.Source) == u.ID
+			return !m.ReadOnly && api.VolumeID(svc.Stack, m.Source) == u.ID
 		})
 	}
 	var playbook *api.StackSpec // the newest one with the task's version
-	for _, r := range v.Releases(stack) {
+	for _, r := range v.Releases(svc.GetStack()) {
 		if r.Number <= svc.GetRelease() && simulate.VersionOf(r.Spec, svc.GetName()) == t.Version {
 			playbook = r.Spec
 		}
@@ -125,7 +127,7 @@ func (o *oracle) isOfHost(t *api.Task, u simulate.Use) bool {
 }
 
 // checkData checks that a task starts with the data that it should have, and notes that it has it.
-func (o *oracle) checkData(t *api.Task, u simulate.Use) {
+func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 	c := u.Copy
 	var found, own, spare *dataset
 	for _, d := range o.sets {
@@ -152,7 +154,7 @@ func (o *oracle) checkData(t *api.Task, u simulate.Use) {
 	case found == nil && h.moved && u.Kind == api.VolumeManaged && (hasData || !o.rejoined[c.Host]):
 		o.failf("%s starts on %s, which is outdated", t.Id, where(c))
 	case found == nil:
-		found = &dataset{id: u.ID, copy: c, writes: c.Writes, optional: isTemporary(u.ID), strangers: o.strangers(u.ID)}
+		found = &dataset{id: u.ID, copy: c, writes: c.Writes, optional: IsTemporary(u.ID), strangers: o.strangers(u.ID)}
 		o.sets = append(o.sets, found)
 	}
 	if found == nil {
@@ -163,10 +165,11 @@ func (o *oracle) checkData(t *api.Task, u simulate.Use) {
 }
 
 // strangers returns the placed tasks of services that no longer mount a volume.
-func (o *oracle) strangers(id string) (tasks []string) {
+func (o *Oracle) strangers(id string) (tasks []string) {
 	v := o.world.State.View()
 	for _, t := range v.Tasks() {
-		mounts := func(m *api.Mount) bool { return volumeID(state.NamesOf(v, t).Fill(m.Source)) == id }
+		stack, _ := spec.SplitServiceID(t.ServiceId)
+		mounts := func(m *api.Mount) bool { return api.VolumeID(stack, state.NamesOf(v, t).Fill(m.Source)) == id }
 		if t.NodeId != "" && !slices.ContainsFunc(v.Service(t.ServiceId).GetSpec().GetTask().GetMounts(), mounts) {
 			tasks = append(tasks, t.Id)
 		}
@@ -175,7 +178,7 @@ func (o *oracle) strangers(id string) (tasks []string) {
 }
 
 // assign notes which data of a volume a slot has.
-func (o *oracle) assign(slot string, to *dataset) {
+func (o *Oracle) assign(slot string, to *dataset) {
 	for _, d := range o.sets {
 		if d.id == to.id {
 			d.slots = slices.DeleteFunc(d.slots, func(s string) bool { return s == slot })
@@ -184,9 +187,9 @@ func (o *oracle) assign(slot string, to *dataset) {
 	to.slots = append(to.slots, slot)
 }
 
-// removed notes that a host has left the cluster. What it has that was never adopted leaves with it. So does an
+// Removed notes that a host has left the cluster. What it has that was never adopted leaves with it. So does an
 // unused copy that it has only ever reported as empty, if it is up: the cluster knows of no data there.
-func (o *oracle) removed(n *api.Node) {
+func (o *Oracle) Removed(n *api.Node) {
 	o.rejoined[n.Name] = true
 	o.releaseHosts()
 	for _, d := range o.sets {
@@ -195,8 +198,8 @@ func (o *oracle) removed(n *api.Node) {
 	}
 }
 
-// reshaping is called before a release that changes who mounts what.
-func (o *oracle) reshaping() {
+// Reshaping is called before a release that changes who mounts what.
+func (o *Oracle) Reshaping() {
 	seen := map[string]bool{}
 	for _, d := range o.sets {
 		o.unplanned, seen[d.id] = o.unplanned || seen[d.id], true
@@ -205,7 +208,7 @@ func (o *oracle) reshaping() {
 
 // releaseHosts notes that services or nodes have changed. The folders that only global ones have used belong to
 // their hosts again.
-func (o *oracle) releaseHosts() {
+func (o *Oracle) releaseHosts() {
 	for _, d := range o.sets {
 		tied := slices.ContainsFunc(d.slots, func(s string) bool { return !isOfNode(s) })
 		d.optional = d.optional || d.copy.ID == "" && !tied
@@ -214,7 +217,7 @@ func (o *oracle) releaseHosts() {
 
 // isDue reports whether a task whose slot has no data yet must get this data instead of an empty volume. It needn't if
 // each node has its own: that of a global service, or that of another slot of the task's service.
-func (o *oracle) isDue(t *api.Task, d *dataset) bool {
+func (o *Oracle) isDue(t *api.Task, d *dataset) bool {
 	v := o.world.State.View()
 	if isOfNode(t.SlotId) { // its service may have another mode by now
 		return d.copy.Host == v.Node(t.NodeId).GetName()
@@ -229,9 +232,9 @@ func (o *oracle) isDue(t *api.Task, d *dataset) bool {
 	})
 }
 
-// hasChoice reports whether a slot has never had a volume, while slots that were scaled away have left several copies
+// HasChoice reports whether a slot has never had a volume, while slots that were scaled away have left several copies
 // with data. Only an operator may choose between those.
-func (o *oracle) hasChoice(slot, id string) bool {
+func (o *Oracle) HasChoice(slot, id string) bool {
 	left := 0
 	for _, d := range o.sets {
 		switch {
@@ -246,7 +249,7 @@ func (o *oracle) hasChoice(slot, id string) bool {
 }
 
 // isDeclared reports whether the stack still wants a slot.
-func (o *oracle) isDeclared(slot string) bool {
+func (o *Oracle) isDeclared(slot string) bool {
 	v := o.world.State.View()
 	return state.Declared(v.Slot(slot)) && !v.Service(v.Slot(slot).ServiceId).GetRemoved()
 }
@@ -256,7 +259,7 @@ func isOfNode(slot string) bool { return slot[len(slot)-1] > '9' }
 
 // checkOthers checks a starting task against those that run: a slot has one writer, and services that share data have
 // the same copy.
-func (o *oracle) checkOthers(t *api.Task, u simulate.Use) {
+func (o *Oracle) checkOthers(t *api.Task, u simulate.Use) {
 	// A plan refuses to join slots that have their data apart already, and these tests make no plan.
 	isNew := !slices.ContainsFunc(o.sets, func(d *dataset) bool {
 		return d.id == u.ID && slices.Contains(d.slots, t.SlotId)
@@ -265,7 +268,7 @@ func (o *oracle) checkOthers(t *api.Task, u simulate.Use) {
 		slot, _, _ := strings.Cut(id, "#")
 		for _, other := range uses {
 			switch {
-			case id == t.Id || other.ID != u.ID || o.history(other.Copy).givenUp || isTemporary(u.ID):
+			case id == t.Id || other.ID != u.ID || o.history(other.Copy).givenUp || IsTemporary(u.ID):
 			case (slot == t.SlotId || isNew && other.Copy == u.Copy && o.isRemoved(id)) &&
 				!u.ReadOnly && !other.ReadOnly && !(u.Shared && other.Copy == u.Copy):
 				o.failf("%s starts to write to %s, while %s writes to %s", t.Id, where(u.Copy), id, where(other.Copy))
@@ -278,13 +281,13 @@ func (o *oracle) checkOthers(t *api.Task, u simulate.Use) {
 }
 
 // isRemoved reports whether a task is of a service that is being removed, such as for one with another name.
-func (o *oracle) isRemoved(task string) bool {
+func (o *Oracle) isRemoved(task string) bool {
 	v := o.world.State.View()
 	return v.Service(v.Task(task).GetServiceId()).GetRemoved()
 }
 
-// checkTogether checks, in a cluster at rest, that no task has an empty copy while a service that shares it has data.
-func (o *oracle) checkTogether() {
+// CheckTogether checks, in a cluster at rest, that no task has an empty copy while a service that shares it has data.
+func (o *Oracle) CheckTogether() {
 	v, mounted := o.world.State.View(), o.world.Mounted()
 	for id, uses := range mounted {
 		for otherID, others := range mounted {
@@ -300,18 +303,18 @@ func (o *oracle) checkTogether() {
 }
 
 // share reports whether two tasks are of different services, which the newest release has as they run.
-func (o *oracle) share(a, b *api.Task) bool {
+func (o *Oracle) share(a, b *api.Task) bool {
 	v := o.world.State.View()
 	isNewest := func(t *api.Task) bool {
 		svc := v.Service(t.GetServiceId())
 		return svc != nil && state.Wanted(t) && !isOfNode(t.SlotId) && state.Declared(v.Slot(t.SlotId)) &&
-			t.Version == simulate.VersionOf(v.Release(stack, v.Stack(stack).GetRelease()).GetSpec(), svc.Name)
+			t.Version == simulate.VersionOf(v.Release(svc.Stack, v.Stack(svc.Stack).GetRelease()).GetSpec(), svc.Name)
 	}
 	return !o.unplanned && isNewest(a) && isNewest(b) && a.ServiceId != b.ServiceId
 }
 
 // Wrote implements simulate.Witness.
-func (o *oracle) Wrote(c *simulate.Copy) {
+func (o *Oracle) Wrote(c *simulate.Copy) {
 	h := o.history(c)
 	if h.moved && !h.givenUp {
 		o.failf("%s writes to %s, but the data has moved on", c.Writes[len(c.Writes)-1].By, where(c))
@@ -327,7 +330,7 @@ func (o *oracle) Wrote(c *simulate.Copy) {
 }
 
 // Reported implements simulate.Witness.
-func (o *oracle) Reported(host string, r *api.VolumeReport) {
+func (o *Oracle) Reported(host string, r *api.VolumeReport) {
 	for _, d := range o.sets {
 		for _, h := range r.Held {
 			if d.copy.Host == host && h.Place == d.copy.Name && !h.Unowned {
@@ -338,7 +341,7 @@ func (o *oracle) Reported(host string, r *api.VolumeReport) {
 }
 
 // Erasing implements simulate.Witness.
-func (o *oracle) Erasing(c *simulate.Copy) {
+func (o *Oracle) Erasing(c *simulate.Copy) {
 	h := o.history(c)
 	if !h.used || len(c.Writes) == 0 {
 		return
@@ -355,113 +358,5 @@ func (o *oracle) Erasing(c *simulate.Copy) {
 		}
 	}
 }
-
-// moved checks that a move which the cluster calls committed has brought all writes along.
-func (o *oracle) moved(from, to *api.Volume) {
-	for _, d := range o.sets {
-		if d.copy.Host != from.NodeName || d.copy.Name != nameOnDisk(from) {
-			continue
-		}
-		old := d.copy
-		d.slots = slices.DeleteFunc(d.slots, isOfNode) // an operator has taken away what a global service had left
-		for _, c := range o.named(to.NodeName, nameOnDisk(to)) {
-			if d.isIn(c) || len(d.writes) == 0 {
-				d.copy = c
-			}
-		}
-		if d.copy == old && d.matters() {
-			o.failf("the move of %s to %s has lost some of its %d writes", where(old), to.NodeName, len(d.writes))
-		}
-		o.history(old).moved, o.history(old).spareFrom = true, o.world.Now
-		o.history(d.copy).used = len(d.copy.Writes) > 0
-	}
-}
-
-// named returns the copies that have had a name on a host; the one that is there now comes last.
-func (o *oracle) named(host, name string) []*simulate.Copy {
-	return slices.DeleteFunc(slices.Concat(o.destroyed, o.world.Copies()), func(c *simulate.Copy) bool {
-		return c.Host != host || c.Name != name
-	})
-}
-
-// destroying is called before a fault destroys a copy.
-func (o *oracle) destroying(c *simulate.Copy) {
-	o.destroyed = append(o.destroyed, c)
-	for _, d := range o.sets {
-		d.optional = d.optional || d.copy == c && !d.known
-	}
-}
-
-// giveUp notes that an operator has given up the copy of that name on a host, which may have been destroyed.
-func (o *oracle) giveUp(host, name string) {
-	for _, c := range o.named(host, name) {
-		h := o.history(c)
-		h.used, h.givenUp, h.spareFrom = h.used || len(c.Writes) > 0, true, o.world.Now
-		o.sets = slices.DeleteFunc(o.sets, func(d *dataset) bool { return d.copy == c })
-	}
-}
-
-// choose notes that an operator has made a copy the data of its slots.
-func (o *oracle) choose(row *api.Volume) {
-	id, host, name := row.Id, row.NodeName, nameOnDisk(row)
-	o.giveUp(host, name)
-	for _, c := range o.world.Copies() {
-		if c.Host == host && c.Name == name {
-			*o.history(c) = history{used: len(c.Writes) > 0, spareFrom: o.world.Now}
-			d := &dataset{id: id, copy: c, writes: c.Writes, known: true, optional: isTemporary(id)}
-			o.sets = append(o.sets, d)
-			for _, slot := range row.Slots {
-				if !isOfNode(slot) || strings.HasSuffix(slot, "."+host) {
-					o.assign(slot, d)
-				}
-			}
-		}
-	}
-}
-
-// leaveToNode notes that an operator has chosen another copy over this one, which only global services keep.
-func (o *oracle) leaveToNode(row *api.Volume) {
-	for _, d := range o.sets {
-		if d.copy.Host == row.NodeName && d.copy.Name == nameOnDisk(row) {
-			d.slots = slices.DeleteFunc(d.slots, func(slot string) bool { return !isOfNode(slot) })
-		}
-	}
-}
-
-// found notes that a host has data for a volume from before the cluster.
-func (o *oracle) found(id string, c *simulate.Copy) {
-	o.history(c).used = true
-	o.sets = append(o.sets, &dataset{id: id, copy: c, writes: c.Writes})
-}
-
-// isTemporary reports whether a volume is declared with on_remove = "delete".
-func isTemporary(id string) bool { return strings.HasSuffix(id, "/tmp") }
-
-// answered takes note of what the cluster says that it has done for an operator's command: which copies it has given
-// up, chosen or purged. Either row may be nil.
-func (o *oracle) answered(before, after *api.Volume) {
-	if before != nil && !before.InTrash() &&
-		(after == nil || after.InTrash() || after.NodeId != before.NodeId || after.Generation != before.Generation) {
-		o.giveUp(before.NodeName, nameOnDisk(before))
-	}
-	if after != nil && !after.InTrash() {
-		if before.GetEpoch() == 0 || before.InTrash() || before.Unowned || before.Outdated ||
-			!after.ChosenAt.AsTime().Equal(before.ChosenAt.AsTime()) || after.Generation != before.Generation {
-			o.choose(after)
-		} else if after.PerNode && !before.PerNode {
-			o.leaveToNode(after)
-		}
-	}
-	for c, h := range o.copies {
-		if after.GetTrash().GetPurge() && c.Host == after.NodeName && c.Name == nameOnDisk(after) {
-			h.purged = true
-		}
-	}
-}
-
-func nameOnDisk(row *api.Volume) string {
-	if row.Kind != api.VolumeManaged {
-		return row.Name()
-	}
-	return api.VolumeName(row.Id, row.Generation)
-}
+// HasLeft reports whether a host was ever removed from the cluster.
+func (o *Oracle) HasLeft(host string) bool { return o.rejoined[host] }
