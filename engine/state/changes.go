@@ -211,6 +211,7 @@ func (w *writer) deleteStack(name string) {
 		w.delete(releaseTable, r)
 	}
 	w.deleteSecrets(name)
+	w.settleSecrets(name)
 	for _, n := range w.NetworksOf(name) {
 		w.delete(networkTable, n)
 	}

@@ -81,6 +81,24 @@ func (w *writer) returnSecrets(r *api.Release) {
 	}
 }
 
+// settlesSecrets is the command set since which values forget the releases of a stack that is gone.
+const settlesSecrets = 12
+
+// settleSecrets detaches values from the releases of a stack that is gone. A new stack of that name counts its releases
+// from 1 again, and its rollbacks must not undo rotations that it never made.
+func (w *writer) settleSecrets(stack string) {
+	if w.set < settlesSecrets {
+		return
+	}
+	for _, s := range slices.Concat(w.secretsOf(""), w.secretsOf(stack)) {
+		if s.ReleasedIn == stack {
+			s = proto.CloneOf(s)
+			s.ReleasedIn, s.Release = "", 0
+			w.put(secretTable, s)
+		}
+	}
+}
+
 // secretValue returns a kept value of a secret by its digest, or nil.
 func (v View) secretValue(stack, name, digest string) *api.SecretValue {
 	for _, s := range v.SecretValues(stack, name) {
