@@ -113,7 +113,9 @@ func (l *Ledger) find(h *Home, version string, surge bool) {
 	if h.Node != "" {
 		h.Wait = l.claimShared(h)
 	} else if h.Group != nil {
-		l.follow(h, grouping, version)
+		if l.follow(h, grouping, version); h.Node == "" {
+			h.Wait = l.awaitKeepers(h)
+		}
 	}
 	for _, n := range h.needs {
 		if h.Node == "" && len(n.loose) > 0 {
@@ -121,6 +123,22 @@ func (l *Ledger) find(h *Home, version string, surge bool) {
 			l.claimed[h.Row.Key()] = h.svc.Id
 		}
 	}
+}
+
+// awaitKeepers returns a wait if the release in progress drops a task's service, but keeps data that the task shares
+// and that doesn't exist yet. The services that keep it have left the group, and might create it on another node.
+func (l *Ledger) awaitKeepers(h *Home) *api.Phrase {
+	r := l.view.Release(h.svc.Stack, l.view.Stack(h.svc.Stack).GetRelease())
+	if r == nil || r.Outcome != "" || r.Phase != api.PhaseForward {
+		return nil
+	}
+	newest := l.groupsOf(r.Stack, r.Number)
+	for _, name := range h.Group.Shared {
+		if newest.services[h.svc.Name] == nil && len(newest.mounters[name]) > 0 {
+			return phrase.AwaitsKeepers(name)
+		}
+	}
+	return nil
 }
 
 // claimShared decides that the shared data which a task still lacks is created beside its own. It returns a wait if an
