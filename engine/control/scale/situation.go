@@ -30,6 +30,7 @@ type Situation struct {
 	GetsRequests bool // see spec.GetsRequests
 	IsDependency bool // other services depend on it, or run near it
 	IsNeeded     bool // one of them has tasks, or is to have some
+	IsFailing    bool // a task keeps failing, even if an older one serves in its place
 	HasAlert     bool // api.PolicyAlert is raised
 	// NotDown and NotUp say why the count may not fall or rise now; "": it may.
 	NotDown, NotUp string
@@ -52,6 +53,7 @@ func Situate(v state.View, svc *api.Service, now time.Time) Situation {
 		if state.Declared(slot) && slices.ContainsFunc(tasks, isServing) {
 			at.Ready++
 		}
+		at.IsFailing = at.IsFailing || slices.ContainsFunc(tasks, isFailing)
 		if slices.ContainsFunc(tasks, waitsForRoom) {
 			at.NotUp = "tasks are waiting for a node with room"
 		}
@@ -70,6 +72,8 @@ func hasLiveDependent(v state.View, service string, seen map[string]bool) bool {
 }
 
 func isServing(t *api.Task) bool { return state.Serving(t) && !t.Unreachable }
+
+func isFailing(t *api.Task) bool { return state.Wanted(t) && t.Failures > 0 && !state.Ready(t) }
 
 // ServingTasks returns the ids of the tasks in which the probes of a service's policy may run.
 func ServingTasks(v state.View, service string) (ids []string) {
@@ -137,7 +141,7 @@ func (at Situation) IsAsleep() bool { return at.Count == 0 && at.Sleeps() }
 
 // keepsATask reports whether the count may not fall to 0. For a service that isn't healthy, that would hide the fault.
 func (at Situation) keepsATask() bool {
-	return at.IsNeeded || at.IsEntered || at.ProbedBy != "" || at.Ready < at.Count
+	return at.IsNeeded || at.IsEntered || at.ProbedBy != "" || at.Ready < at.Count || at.IsFailing
 }
 
 func (at Situation) sleepAfter() time.Duration {
