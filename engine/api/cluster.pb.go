@@ -6084,7 +6084,8 @@ type Explanation struct {
 	Dependencies []*DependencyStatus    `protobuf:"bytes,3,rep,name=dependencies,proto3" json:"dependencies,omitempty"`
 	// The slot that was asked for; or, of those that don't serve, one for each reason.
 	Slots         []*SlotExplanation `protobuf:"bytes,4,rep,name=slots,proto3" json:"slots,omitempty"`
-	More          uint32             `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"` // number of further slots that don't serve
+	More          uint32             `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`    // number of further slots that don't serve
+	Advice        string             `protobuf:"bytes,6,opt,name=advice,proto3" json:"advice,omitempty"` // what would let a waiting task start; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6152,6 +6153,13 @@ func (x *Explanation) GetMore() uint32 {
 		return x.More
 	}
 	return 0
+}
+
+func (x *Explanation) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
 }
 
 type DependencyStatus struct {
@@ -11529,13 +11537,14 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x05takes\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05takes\x12\x1b\n" +
 	"\tno_quorum\x18\x03 \x01(\bR\bnoQuorum\" \n" +
 	"\x0eExplainRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\xda\x01\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xf2\x01\n" +
 	"\vExplanation\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12.\n" +
 	"\x06status\x18\x02 \x01(\v2\x16.orch.v1.ServiceStatusR\x06status\x12=\n" +
 	"\fdependencies\x18\x03 \x03(\v2\x19.orch.v1.DependencyStatusR\fdependencies\x12.\n" +
 	"\x05slots\x18\x04 \x03(\v2\x18.orch.v1.SlotExplanationR\x05slots\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\rR\x04more\"d\n" +
+	"\x04more\x18\x05 \x01(\rR\x04more\x12\x16\n" +
+	"\x06advice\x18\x06 \x01(\tR\x06advice\"d\n" +
 	"\x10DependencyStatus\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x18\n" +

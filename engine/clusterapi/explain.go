@@ -42,6 +42,9 @@ func (s *Server) Explain(
 	out := &api.Explanation{
 		Service: svc.Id, Status: serviceStatus(v, svc, now), Dependencies: reconcile.Dependencies(v, svc, now),
 	}
+	if out.Advice = out.Status.NextStart.GetAdvice(); out.Advice == "" {
+		out.Advice = control.Advice(v, svc, now)
+	}
 	notes := notesOf(v, v.VolumesOf(svc.Stack))
 	if slot != nil {
 		out.Slots = append(out.Slots, explainSlot(v, slot, notes, now))

@@ -21,7 +21,7 @@ func NextStart(v state.View, svc *api.Service, now time.Time) *api.NextStart {
 	if !isResting(v, svc) {
 		return nil
 	}
-	t := trial{planner: planner{view: v, now: now}, nodes: map[string]string{}}
+	t := newTrial(v, svc, now)
 	next := t.start(svc)
 	switch {
 	case next.GetProblem() == "":
@@ -61,6 +61,22 @@ type trial struct {
 	planner
 	placed []schedule.Request
 	nodes  map[string]string // by the id of each service that was visited; empty: it got no task
+	spared []string          // ids of the service and of all that it needs, which must not make room for it
+}
+
+func newTrial(v state.View, svc *api.Service, now time.Time) *trial {
+	t := &trial{planner: planner{view: v, now: now}, nodes: map[string]string{}}
+	t.spare(svc)
+	return t
+}
+
+func (t *trial) spare(svc *api.Service) {
+	if svc != nil && !slices.Contains(t.spared, svc.Id) {
+		t.spared = append(t.spared, svc.Id)
+		for _, id := range state.Needs(svc) {
+			t.spare(t.view.Service(id))
+		}
+	}
 }
 
 func (t *trial) start(svc *api.Service) *api.NextStart {

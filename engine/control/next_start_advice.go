@@ -4,10 +4,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/control/reconcile"
 	"orch/engine/schedule"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -17,6 +19,26 @@ import (
 	"orch/engine/volume/place"
 	"orch/internal/shellwords"
 )
+
+// Advice returns what would let the first task of a service start that waits for a node or a dependency, or "".
+func Advice(v state.View, svc *api.Service, now time.Time) string {
+	for task := range v.EachTaskOf(svc.Id) {
+		if !state.Wanted(task) || task.NodeId != "" {
+			continue
+		}
+		t := newTrial(v, svc, now)
+		if next := t.startNeeds(svc); next != nil {
+			return next.Advice
+		}
+		r := t.request(planned{svc, reconcile.Service(v, svc, state.Everywhere, now, nil)}, task)
+		if t.awaitsData(r) != nil || t.try(v, r).Node != "" {
+			break
+		}
+		_, advice := t.advise(r)
+		return advice
+	}
+	return ""
+}
 
 // withoutData returns the start of a task that would wait for its data.
 func (t *trial) withoutData(h *place.Home) *api.NextStart {
@@ -101,6 +123,7 @@ func (t *trial) rivalsOn(n *api.Node) (ids []string) {
 	for _, task := range tasks {
 		s := t.view.Service(task.ServiceId).GetSpec()
 		if state.Live(task) && s.GetMode() == api.ModeReplicated && !slices.Contains(ids, task.ServiceId) &&
+			!slices.Contains(t.spared, task.ServiceId) &&
 			schedule.TakesRoom(t.view.Version(task.ServiceId, task.Version).GetTask()) {
 			ids = append(ids, task.ServiceId)
 		}

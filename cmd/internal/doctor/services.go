@@ -64,6 +64,10 @@ func (p *clusterStatus) examineService(s *api.StackStatus, svc *api.ServiceStatu
 		} else if isKnown && s.Outcome == "" && isOnlyStarting(svc, tasks) {
 			f.Severity = Transient
 		}
+		if state.Halted(svc.Rollout) { // its reason is from when it halted, and may be over
+			f.Advice += "; once the cause is gone, `orch rollout resume " + id + "` continues its rollout"
+			f.See = Subject{}
+		}
 		add(f.causedBy(p.outageCause(svc, tasks)))
 	}
 	for _, other := range slices.Sorted(maps.Keys(svc.Conflicts)) {

@@ -26,7 +26,7 @@ func explainCommand() *cobra.Command {
 		Long: `Explain why a service, slot or task isn't running. The report shows what it is
 waiting for, its dependencies, each attempt with its exit code, and the last
 output of the latest failed attempt. For an unscheduled task, it also shows why
-each node can't run it.`,
+each node can't run it, and what would let it start.`,
 		Example: "  orch explain shop/web\n  orch explain shop/web.2",
 		Args:    cli.Exactly("a service, a slot or a task"),
 	}
@@ -97,6 +97,9 @@ func printExplanation(out io.Writer, e *api.Explanation) error {
 	}
 	if e.More > 0 {
 		fmt.Fprintf(out, "\n%d more aren't ready: `orch ps %s` lists them\n", e.More, e.Service)
+	}
+	if e.Advice != "" {
+		fmt.Fprintf(out, "\nTo let it start: %s\n", term.Line(e.Advice))
 	}
 	return nil
 }
