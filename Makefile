@@ -159,7 +159,7 @@ slowest:
 	@$(call print-slowest,bin/test*.json)
 
 search: $(test-programs) ## all properties with fresh seeds, for MINUTES=30; prints the command that repeats each failure
-	$(test-env) go run ./cmd/search -minutes '$(or $(MINUTES),30)'
+	$(test-env) go run ./cmd/search -minutes '$(or $(MINUTES),30)' -run '$(value RUN)'
 
 test-docker29: build ## what needs Docker, with Docker 29, which is built from its sources once; needs root and libseccomp-dev
 	.ci/docker29

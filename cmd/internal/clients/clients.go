@@ -34,9 +34,19 @@ func (daemonDiedError) Error() string {
 
 func (daemonDiedError) Is(target error) bool { return target == ErrNoCluster }
 
+type clientKey struct{}
+
+// WithClient returns a context in which Connect returns client, so that commands can run against a simulated cluster.
+func WithClient(ctx context.Context, client Cluster) context.Context {
+	return context.WithValue(ctx, clientKey{}, client)
+}
+
 // Connect returns a client of the cluster of the current context. Without one, it is this machine's cluster; Connect
 // waits for a daemon that is starting.
 func Connect(ctx context.Context) (Cluster, error) {
+	if client, ok := ctx.Value(clientKey{}).(Cluster); ok {
+		return client, nil
+	}
 	name, err := CurrentContext()
 	if err != nil {
 		return nil, err

@@ -1,0 +1,176 @@
+package together
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"path"
+	"strings"
+	"sync"
+
+	"connectrpc.com/connect"
+
+	"orch/cmd/internal/clients"
+	"orch/engine/api"
+	"orch/engine/api/apiconnect"
+	"orch/engine/clusterapi"
+	"orch/engine/control/scale/scaleloop"
+	"orch/engine/membership/enroll"
+	"orch/engine/security/access"
+	"orch/engine/security/audit"
+	"orch/engine/security/ca"
+	"orch/playbooks/eval"
+)
+
+// The operators. The team is limited to the stacks that start with teamPrefix.
+const admin, team, teamPrefix = "admin", "team", "team-"
+
+var strategies = &eval.Strategies{}
+
+// request is a call of the API.
+type request struct{ operator, method string }
+
+type requestKey struct{}
+
+func requestOf(ctx context.Context) request { return ctx.Value(requestKey{}).(request) }
+
+// handler returns the API, put together as in engine/serve.go.
+func (c *cluster) handler() http.Handler {
+	gate := &audit.Gate{Store: store{c}, Nodes: nodes{c}}
+	_, h := apiconnect.NewClusterServiceHandler(&clusterapi.Server{
+		Store: gate, Nodes: gate, Watch: c.watch, Evaluator: evaluator{}, Strategy: strategies, LogSource: nodes{c},
+		Key: c.key, History: c.history, Engines: engine{}, Images: layers{}, NodeID: hosts[0],
+		Enroll:      &enroll.Server{Store: gate, Key: c.key, MayLeave: engine{}.MayLeave},
+		Logger:      slog.New(slog.DiscardHandler),
+		Notify:      func(ctx context.Context, _ *api.Webhook, _ *api.Event) error { return gate.Record(ctx) },
+		NoteEntered: func(string) {},
+		Scaling:     new(scaleloop.Loop).Describe,
+	}, apiconnect.Uncompressed(), connect.WithInterceptors(audit.Interceptor{}, clusterapi.Worded{}))
+	return h
+}
+
+func (c *cluster) client(operator string) clients.Cluster {
+	return apiconnect.NewClusterServiceClient(connection{c, operator}, "http://cluster.test")
+}
+
+// connection passes an operator's requests to the API in memory.
+type connection struct {
+	c        *cluster
+	operator string
+}
+
+// Do implements connect.HTTPClient.
+func (k connection) Do(r *http.Request) (*http.Response, error) {
+	v, method := k.c.State.View(), path.Base(r.URL.Path)
+	id := ca.Identity{
+		Role: ca.Operator, ID: k.operator, Key: v.Operator(k.operator).GetKeyDigest(), Verified: true,
+		Local: k.operator == admin,
+	}
+	k.c.mu.Lock()
+	k.c.called[method] = true
+	k.c.mu.Unlock()
+	body, out := io.Pipe()
+	ctx := context.WithValue(ca.With(context.Background(), id), requestKey{}, request{k.operator, method})
+	ctx, cancel := context.WithCancel(ctx)
+	context.AfterFunc(r.Context(), func() {
+		out.CloseWithError(r.Context().Err())
+		cancel()
+	})
+	w := &responseWriter{header: http.Header{}, body: out, started: make(chan *http.Response, 1)}
+	go func() {
+		defer out.Close()
+		defer w.Flush()
+		if err := access.Check(v, id, r.URL.Path); err != nil {
+			_ = connect.NewErrorWriter().Write(w, r, err)
+			return
+		}
+		k.c.api.ServeHTTP(w, r.Clone(ctx))
+	}()
+	response := <-w.started
+	response.Body = body
+	return response, nil
+}
+
+// responseWriter streams a response.
+type responseWriter struct {
+	header  http.Header
+	body    io.Writer
+	once    sync.Once
+	started chan *http.Response
+}
+
+func (w *responseWriter) Header() http.Header { return w.header }
+func (w *responseWriter) Flush()              { w.WriteHeader(http.StatusOK) }
+
+func (w *responseWriter) WriteHeader(code int) {
+	w.once.Do(func() { w.started <- &http.Response{StatusCode: code, Header: w.header.Clone()} })
+}
+
+func (w *responseWriter) Write(p []byte) (int, error) {
+	w.Flush()
+	return w.body.Write(p)
+}
+
+// evaluator is like eval.Sandbox, in this process.
+type evaluator struct{}
+
+func (evaluator) Evaluate(ctx context.Context, b *api.Bundle, params string) (*api.StackSpec, []string, error) {
+	r, err := eval.Eval(ctx, eval.Options{Bundle: b, ParamsJSON: params})
+	if err != nil {
+		return nil, nil, err
+	}
+	return r.Spec, nil, nil
+}
+
+// nodes responds to queries as agents that have every image and no logs.
+type nodes struct{ c *cluster }
+
+func (n nodes) Connected(_ context.Context, node string) bool {
+	isKnown, isDown := n.c.Has(node)
+	return isKnown && !isDown
+}
+
+func (n nodes) Ask(ctx context.Context, node string, query *api.Ask) (*api.Answer, error) {
+	if !n.Connected(ctx, node) {
+		return nil, errors.New("the node is not connected")
+	}
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	if requestOf(ctx).operator == team {
+		n.c.check(checkQuery(n.c.State.View(), query))
+	}
+	return &api.Answer{Image: &api.ImageDigest{Local: true}}, nil
+}
+
+func (nodes) Logs(context.Context, map[string][]string, *api.LogRequest, func(*api.LogBatch) error) error {
+	return nil
+}
+
+// engine implements clusterapi.Engines for a cluster with one.
+type engine struct{}
+
+func (engine) Engines() []*api.EngineStatus { return nil }
+func (engine) Unfit() map[string]string     { return nil }
+func (engine) Failed(error) bool            { return false }
+
+func (engine) MayLeave(node string) error {
+	if strings.HasPrefix(node, hosts[0]) {
+		return errors.New("it is the only engine")
+	}
+	return nil
+}
+
+// layers implements clusterapi.Images for images without layers, which need no upload.
+type layers struct{ clusterapi.Images }
+
+func (layers) Holders(_ context.Context, all []*api.Image) [][]string {
+	return make([][]string, len(all))
+}
+func (layers) Available(context.Context, []*api.Image) error { return nil }
+func (layers) MayLeave(context.Context, string) error        { return nil }
+
+func (layers) Replicate(context.Context, []string, func(int, int)) ([]*api.Layer, []string, error) {
+	return nil, nil, nil
+}

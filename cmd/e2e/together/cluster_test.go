@@ -1,0 +1,261 @@
+package together
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/clusterapi"
+	"orch/engine/control/rotate"
+	"orch/engine/control/scale"
+	"orch/engine/image/keep"
+	"orch/engine/membership/enroll"
+	"orch/engine/monitor/event"
+	"orch/engine/security/ca"
+	"orch/engine/security/grants"
+	"orch/engine/security/seal"
+	"orch/engine/simulate"
+	"orch/engine/simulate/simtest"
+	"orch/engine/state"
+	"orch/internal/wake"
+)
+
+// cluster is a simulated cluster behind the real API. Commands and handlers have their own goroutines; the test's
+// goroutine only touches the world while all of those are blocked.
+type cluster struct {
+	*simulate.World
+	key     seal.Key
+	api     http.Handler
+	history *event.Ring
+	oracle  *simtest.Oracle
+	// playbooks has the features with which each stack was deployed last.
+	playbooks map[string][]string
+
+	mu       sync.Mutex
+	watchers map[*watcher]bool
+	caller   request         // whose command is being applied; zero: the leader's
+	before   state.View      // of that command
+	rows     rows            // all that the state holds
+	previews map[string]bool // whether a stack had a ttl when it last existed
+	kept     map[string]bool // the stacks that have had no ttl, or whose data was brought back after their end
+	rewinds  map[string]bool // the stacks whose data an operator has asked to roll back
+	called   map[string]bool // the methods of the API
+	story    []string
+	fault    error // the first one
+}
+
+// The first host is the engine.
+var hosts = []string{"n1", "n2", "n3"}
+
+// crash is how tasks of an image with the tag "bad" end.
+const crash = "it broke"
+
+// newCluster returns a cluster with three nodes, a backup target, a secret and a limited operator.
+func newCluster() *cluster {
+	time.Sleep(time.Until(simulate.Epoch))
+	c := &cluster{
+		World: simulate.New(), key: seal.Key{}, history: event.NewRing(), playbooks: map[string][]string{},
+		watchers: map[*watcher]bool{}, rows: rows{}, previews: map[string]bool{}, rewinds: map[string]bool{},
+		kept: map[string]bool{}, called: map[string]bool{},
+	}
+	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
+	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.committed, true, true, true
+	c.Loops = append(c.Loops, rotate.Planner{Key: c.key}.Next, grants.Upgrade{Key: c.key}.Next, keep.Next)
+	c.api = c.handler()
+	c.Break("app:bad", crash, -1, -1)
+	c.Fate = func(t *api.Task) (f simulate.Fate) {
+		if c.State.View().Version(t.GetServiceId(), t.GetVersion()).GetTask().GetImage() == "app:slow" {
+			f.Start = 45 * time.Second
+		}
+		return f
+	}
+	c.check(c.addAuthority())
+	for _, host := range hosts {
+		c.check(c.join(host))
+	}
+	c.check(c.AddTarget("off", 0))
+	c.advance(0)
+	for _, line := range []string{"add-team", "orch secret create key -", "orch node label n2 disk=ssd"} {
+		_, err := c.run(line)
+		c.check(err)
+	}
+	return c
+}
+
+func (c *cluster) addAuthority() error {
+	authority, err := ca.New()
+	if err != nil {
+		return err
+	}
+	key, err := authority.Key()
+	if err != nil {
+		return err
+	}
+	trust, err := enroll.NewTrust(authority.Certificate(), key, c.key)
+	if err == nil {
+		_, err = c.Propose(&api.Command{Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Trust: trust}}})
+	}
+	return err
+}
+
+// join starts orch on a host, which has room for two large tasks.
+func (c *cluster) join(host string) error {
+	n := &api.Node{Id: host, Facts: &api.NodeFacts{CpusMilli: 4000, Memory: 5 << 30}}
+	if host == hosts[0] {
+		n.Role, n.EngineAddress = api.RoleEngine, host+":7946"
+	}
+	return c.NodeUp(n)
+}
+
+// check keeps the first error as the fault of the case.
+func (c *cluster) check(err error) {
+	if err != nil && c.fault == nil {
+		c.fault = err
+		c.tell("FAULT: %v", err)
+	}
+}
+
+func (c *cluster) failf(format string, args ...any) { c.check(fmt.Errorf(format, args...)) }
+
+func (c *cluster) tell(format string, args ...any) {
+	text := strings.ReplaceAll(strings.TrimRight(fmt.Sprintf(format, args...), "\n"), "\n", "\n\t\t")
+	c.story = append(c.story, c.Now.Format("Jan 2 15:04:05 ")+text)
+}
+
+// committed checks the rules that hold after each entry.
+func (c *cluster) committed(v state.View, deltas []state.Delta) error {
+	c.oracle.Committed(deltas, c.isAsked)
+	for _, d := range deltas {
+		if text := c.Describe(d); text != "" {
+			c.tell("    %s", text)
+		}
+		if st, is := d.After.(*api.Stack); is && !st.Removed {
+			if c.previews[st.Name] = st.ExpiresAt != nil; st.ExpiresAt == nil {
+				c.kept[st.Name] = true
+			}
+		}
+		if row, is := d.After.(*api.Volume); is && c.caller.method != "" && v.Stack(row.Stack()) == nil {
+			c.kept[row.Stack()] = true
+		}
+		c.check(c.rows.apply(d))
+	}
+	c.check(c.oracle.Mistake)
+	c.check(checkClaims(v))
+	if c.caller.operator == team {
+		c.check(checkGrants(c.before, v, c.caller.method, deltas))
+	}
+	c.before = v
+	change := state.Change{Index: v.Index(), Time: c.Now, Deltas: deltas}
+	c.history.Add([]state.Change{change})
+	for w := range c.watchers {
+		w.changes = append(w.changes, change)
+	}
+	return nil
+}
+
+// advance lets the cluster work for a time, and then the commands that wait for it.
+func (c *cluster) advance(d time.Duration) {
+	synctest.Wait()
+	c.check(c.Advance(d))
+	c.check(c.oracle.Mistake)
+	time.Sleep(time.Until(c.Now)) // on the simulated clock
+	c.mu.Lock()
+	c.notify()
+	c.mu.Unlock()
+	synctest.Wait()
+}
+
+// wait lets a time pass without requests. It skips most of a long one, in which failing tasks would restart all along.
+func (c *cluster) wait(d time.Duration) {
+	const hops, busy = 4, 2 * time.Minute
+	if d <= hops*busy {
+		c.advance(d)
+		return
+	}
+	c.advance(busy)
+	for range hops {
+		c.Now = c.Now.Add(d/hops - busy)
+		c.advance(busy)
+	}
+	c.autoscale(d, scale.Reading{}, 0)
+}
+
+// autoscale commits what the leader decides if each service has had a load and a wish for a time.
+func (c *cluster) autoscale(d time.Duration, load scale.Reading, wish int32) {
+	for range 2 { // a database sleeps after those who need it
+		v := c.State.View()
+		for _, svc := range v.AutoscaledServices() {
+			if v.Idle(svc) {
+				continue
+			}
+			var s scale.Scaler
+			at := scale.Situate(v, svc, c.Now)
+			s.Observe(at, load, c.Now.Add(-min(d, 20*time.Minute)))
+			s.Observe(at, load, c.Now)
+			if change := s.Decide(at, scale.Wish{Count: wish}, c.Now).Scale; change != nil {
+				_, _ = c.Propose(&api.Command{Kind: &api.Command_SetScale{SetScale: change}}) // it may be outdated
+			}
+		}
+		c.advance(time.Second)
+	}
+}
+
+// store is the cluster's state as the API uses it.
+type store struct{ c *cluster }
+
+func (s store) View() state.View             { return s.c.State.View() }
+func (s store) Leader() (id, address string) { return hosts[0], "" }
+
+func (s store) Propose(ctx context.Context, command *api.Command) (state.Result, error) {
+	c := s.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.caller, command.Time = requestOf(ctx), nil
+	r, err := c.Propose(command)
+	c.caller = request{}
+	c.notify()
+	return r, err
+}
+
+// watcher implements clusterapi.Watcher.
+type watcher struct {
+	c       *cluster
+	news    wake.Signal
+	changes []state.Change
+}
+
+func (c *cluster) watch() clusterapi.Watcher {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	w := &watcher{c: c}
+	c.watchers[w] = true
+	return w
+}
+
+func (c *cluster) notify() {
+	for w := range c.watchers {
+		if len(w.changes) > 0 {
+			w.news.Set()
+		}
+	}
+}
+
+func (w *watcher) Wake() <-chan struct{} { return w.news.C() }
+
+func (w *watcher) Take() (changes []state.Change, all bool) {
+	w.c.mu.Lock()
+	defer w.c.mu.Unlock()
+	changes, w.changes = w.changes, nil
+	return changes, false
+}
+
+func (w *watcher) Stop() {
+	w.c.mu.Lock()
+	defer w.c.mu.Unlock()
+	delete(w.c.watchers, w)
+}

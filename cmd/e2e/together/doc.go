@@ -1,0 +1,17 @@
+// Package together has one property over the whole product, for the faults that lie between two features.
+//
+// It runs the real commands, the real handlers of the API and the leader's real decisions against the simulated nodes
+// of package simulate, on the clock of testing/synctest. A case is a script of commands, faults and waits, drawn at
+// random. These rules must hold for any script:
+//
+//   - No two running stacks claim one port or hostname.
+//   - No task starts on empty data, and no copy is deleted early.
+//   - A service serves or can be woken. If not, doctor names it, and following doctor's advice ends the problem.
+//   - A limited operator changes nothing beyond its grants.
+//   - Once a stack is gone and all retention has passed, nothing of it is left.
+//
+// A failure prints the shortest script that still fails. Save it as testdata/NAME.txt, and TestScripts keeps running
+// it; with -v, that test prints all that happens.
+//
+// Raft, the data plane, certificates, alerts and the delivery of webhooks are not simulated.
+package together

@@ -1,0 +1,165 @@
+package together
+
+import (
+	"context"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"orch/cmd/internal/doctor"
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+const (
+	// restTime is how long the cluster gets to settle after the last command. Unused services are asleep by then.
+	restTime = 20 * time.Minute
+	// maxAdvice is how many pieces of advice an operator follows for one service.
+	maxAdvice = 20
+)
+
+// checkServices sends a request to each service. If there is no response, doctor must have named the service before,
+// and an admin who follows its advice must get one.
+func (c *cluster) checkServices() {
+	c.wait(restTime)
+	for _, svc := range c.State.View().Services() {
+		if c.fault != nil || c.isServing(svc.Id) {
+			continue
+		}
+		switch diagnosis := c.diagnosis(svc.Id); {
+		case c.responds(svc.Id):
+		case diagnosis == "":
+			c.failf("doctor was silent: %s doesn't respond", svc.Id)
+		default:
+			c.followAdvice(svc.Id)
+		}
+	}
+}
+
+// isServing reports whether a service has a task that serves, or isn't meant to.
+func (c *cluster) isServing(id string) bool {
+	v := c.State.View()
+	svc := v.Service(id)
+	return svc == nil || v.Idle(svc) || svc.Spec.Mode == api.ModeJob || c.Serving(id) > 0 ||
+		state.Replicas(svc) == 0 && !state.IsAsleep(svc)
+}
+
+func (c *cluster) responds(id string) bool {
+	if !c.isServing(id) {
+		_, _ = c.run("request " + id) // events return no errors
+		c.advance(time.Minute)
+	}
+	if !c.isServing(id) {
+		c.wait(restTime / 2)
+	}
+	return c.isServing(id)
+}
+
+// diagnosis returns what doctor says about the nodes and the relatedStacks of a service, or "" if it names neither the
+// service nor one that it depends on.
+func (c *cluster) diagnosis(id string) string {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	report, err := doctor.Examine(ctx, c.client(admin), doctor.Options{SkipNetworks: true})
+	if c.check(err); err != nil {
+		return ""
+	}
+	svc, text, isNamed := c.State.View().Service(id), "", false
+	related := relatedStacks(svc)
+	for _, cause := range report.Findings {
+		for _, f := range append([]doctor.Finding{cause}, cause.Consequences...) {
+			isNamed = isNamed || f.Subject.ID == id || slices.Contains(state.Needs(svc), f.Subject.ID)
+			isRelated := f.Subject.Stack == "" || slices.Contains(related, f.Subject.Stack)
+			if isRelated && f.Subject.Kind != doctor.KindBackup {
+				text += f.Title() + ": " + f.Problem + "; " + f.Advice + "\n"
+			}
+		}
+	}
+	if c.tell("doctor: %s", text); !isNamed {
+		return ""
+	}
+	return text
+}
+
+// relatedStacks returns the stacks of a service and of its dependencies.
+func relatedStacks(svc *api.Service) (all []string) {
+	for _, id := range append(state.Needs(svc), svc.Id) {
+		stack, _, _ := strings.Cut(id, "/")
+		all = append(all, stack)
+	}
+	return all
+}
+
+// followAdvice does what doctor advises until a service responds. It also reads the output of each command for further
+// advice. Where there is a choice, it is random, but always the same for a script.
+func (c *cluster) followAdvice(id string) {
+	r, tried, output := rand.New(rand.NewPCG(uint64(c.Now.Unix()), 0)), map[string]int{}, ""
+	for range maxAdvice {
+		if c.fault != nil || c.isServing(id) {
+			return
+		}
+		lines := c.advice(id, output)
+		if lines = slices.DeleteFunc(lines, func(line string) bool { return tried[line] > 0 }); len(lines) == 0 {
+			lines = c.advice(id, output+c.diagnosis(id))
+		}
+		if len(lines) == 0 {
+			break
+		}
+		r.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
+		line := slices.MinFunc(lines, func(a, b string) int { return tried[a] - tried[b] })
+		tried[line]++
+		if output, _ = c.run(line); !onlyReads.MatchString(line) && c.responds(id) {
+			return
+		}
+	}
+	c.failf("doctor's advice doesn't help: %s still doesn't respond", id)
+}
+
+var (
+	quoted    = regexp.MustCompile("`(orch [^`]+)`")
+	onlyReads = regexp.MustCompile(`^orch (explain|status|ps|doctor|\w+ (ls|watch|inspect|scaling|releases))\b`)
+	// unsimulated matches the commands that need a real host or a file.
+	unsimulated = regexp.MustCompile(
+		`^orch (bootstrap|upgrade|join|run|deploy|plan|logs|events|cluster|route check|volume (im|ex)port)\b`)
+	// needsRelease matches the problems that are in a playbook.
+	needsRelease = regexp.MustCompile(crash + "|deploy the version that should run|or remove the dependency|in its playbook")
+	downNode     = regexp.MustCompile(`node (n\d)(?:: it has been down|: Docker can't be used| back)`)
+)
+
+// advice returns the lines of a script that do what a text advises for a service.
+func (c *cluster) advice(id, text string) (lines []string) {
+	for _, m := range quoted.FindAllStringSubmatch(text, -1) {
+		for _, host := range hosts {
+			if line := strings.ReplaceAll(m[1], "NODE", host); !unsimulated.MatchString(line) {
+				lines = append(lines, line)
+			}
+		}
+	}
+	for _, m := range downNode.FindAllStringSubmatch(text, -1) {
+		lines = append(lines, "up "+m[1])
+	}
+	if strings.Contains(text, "no space left on device") {
+		for _, host := range hosts {
+			lines = append(lines, "up "+host)
+		}
+	}
+	for _, stack := range relatedStacks(c.State.View().Service(id)) {
+		if strings.Contains(text, "--force deploys it anyway") {
+			lines = append(lines, c.goodVersion(stack)+" --force")
+		} else if needsRelease.MatchString(text) {
+			lines = append(lines, c.goodVersion(stack))
+		}
+	}
+	slices.Sort(lines)
+	return slices.Compact(lines)
+}
+
+// goodVersion returns the line that deploys a stack with a working image, and nothing that others may have by now.
+func (c *cluster) goodVersion(stack string) string {
+	kept := slices.DeleteFunc(slices.Clone(c.playbooks[stack]), func(f string) bool {
+		return strings.Contains(f, "=") || slices.Contains([]string{"key", "canary", "needs-shop", "large"}, f)
+	})
+	return "deploy " + stack + " " + strings.Join(kept, " ")
+}
