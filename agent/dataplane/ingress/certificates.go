@@ -95,6 +95,21 @@ func (c *certificates) find(name string) *named {
 	return nil
 }
 
+// rootsFor returns the system's roots plus the certificate that nodes serve for a host name, whose CA may be private.
+// It returns nil if there is no such certificate.
+func (c *certificates) rootsFor(name string) *x509.CertPool {
+	n := c.find(name)
+	if n == nil || n.pair == nil || n.pair.Leaf == nil {
+		return nil
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	roots.AddCert(n.pair.Leaf)
+	return roots
+}
+
 // forHello returns the certificate for a handshake, or nil if there is none for the name that the client asks for: the
 // handshake then fails with the alert unrecognized_name.
 func (c *certificates) forHello(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {

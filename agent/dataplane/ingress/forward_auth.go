@@ -3,6 +3,7 @@ package ingress
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ type authClient struct {
 // authDialKey is the key of the function that connects to the chosen task.
 type authDialKey struct{}
 
-func newAuthClient() *authClient {
+func newAuthClient(own *certificates) *authClient {
 	c := &authClient{}
 	for _, t := range []*http.Transport{&c.tasks, &c.outside} {
 		t.MaxIdleConnsPerHost, t.IdleConnTimeout = idlePerTask, unusedFor
@@ -42,8 +43,13 @@ func newAuthClient() *authClient {
 		}
 		return conn, nil
 	}
-	// net/http goes on connecting after a request has ended.
-	c.outside.DialContext, c.outside.TLSHandshakeTimeout = (&net.Dialer{Timeout: hold}).DialContext, hold
+	dialer := &net.Dialer{Timeout: hold} // net/http goes on connecting after a request has ended
+	c.outside.DialContext = dialer.DialContext
+	c.outside.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		host, _, _ := net.SplitHostPort(address)
+		secure := tls.Dialer{NetDialer: dialer, Config: &tls.Config{RootCAs: own.rootsFor(host)}}
+		return secure.DialContext(ctx, network, address)
+	}
 	return c
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"testing"
 
 	"orch/engine/api"
@@ -105,19 +106,19 @@ func TestPortalKeepsTheStickyCookieOfTheSite(t *testing.T) {
 	}
 }
 
-// A load balancer may send one path of a site to an outside server. The site's open pages must not answer for it.
-func TestOpenPagesOfASiteAreNoPortal(t *testing.T) {
-	outside := httptest.NewServer(http.HandlerFunc(oauth2Proxy))
-	defer outside.Close()
-	for host, service := range map[string]string{"127.0.0.1": "s/admin", "admin.test": "s/web"} {
-		at := free(t)
-		open := portalRoute(t, outside.Listener.Addr().String(), returnsBody)
-		rule := &api.Rule{Host: host, Path: "/admin", ForwardAuth: authAt(outside.URL + "/oauth2/auth")}
-		admin := ruled(at, api.ProtocolHTTP, rule, open.Targets...)
-		open.Service, open.HostIp, admin.Service = "s/web", "127.0.0.2", service
-		node(t, "a", admin, open)
-		if got := talk(t, at, "GET /admin HTTP/1.0\r\nHost: "+host+"\r\n\r\n"); got[:12] != "HTTP/1.1 401" {
-			t.Errorf("%s: %s", host, got)
-		}
+func TestCheckTrustsOnlyTheClustersOwnCertificate(t *testing.T) {
+	_, sso := task(t, "sso", describesCheck)
+	portal := func(at string) *api.Route {
+		return ruled(at, api.ProtocolHTTPS, &api.Rule{Host: "localhost", Path: "/"}, sso)
+	}
+	foreign, own := free(t), free(t)
+	certify(t, node(t, "a", portal(foreign)), "localhost")
+	p := node(t, "a", portal(own))
+	v := &visitor{Client: browser(t, own, certify(t, p, "shop.test", "localhost"), false), t: t}
+	for at, want := range map[string]string{own: "418 localhost/ /admin", foreign: "502"} {
+		auth := authAt(strings.Replace(at, "127.0.0.1", "https://localhost", 1))
+		site := ruled(own, api.ProtocolHTTPS, &api.Rule{Host: "shop.test", Path: "/", ForwardAuth: auth}, sso)
+		p.Publish([]*api.Route{portal(own), site})
+		v.get("/admin", want)
 	}
 }

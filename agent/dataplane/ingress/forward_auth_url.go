@@ -89,7 +89,6 @@ type authURL struct {
 	host, target []byte
 	path         string // the same as target
 	port         uint32
-	site         *api.Route // that it protects
 	referral     atomic.Pointer[referral]
 }
 
@@ -106,18 +105,8 @@ func authURLOf(r *api.Route) *authURL {
 	}
 	port, _ := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16)
 	return &authURL{
-		URL: u, host: []byte(u.Host), target: []byte(u.RequestURI()), path: u.RequestURI(),
-		port: uint32(port), site: r,
+		URL: u, host: []byte(u.Host), target: []byte(u.RequestURI()), path: u.RequestURI(), port: uint32(port),
 	}
-}
-
-// isOwn reports whether a rule that takes the URL needs no referral, because the site's own stack has it for exactly
-// that host name. Any other rule may only share its name with a server outside the cluster.
-func (u *authURL) isOwn(r *rules.Rule) bool {
-	stack := u.site.Service[:strings.IndexByte(u.site.Service, '/')+1]
-	// A load balancer may send one path of a site elsewhere, and the site's pages would admit everybody.
-	isSite := r.ForwardAuth != nil || r.Service == u.site.Service || r.Host == u.site.Rule.Host && r.Path == "/"
-	return strings.HasPrefix(r.Service, stack) && !strings.HasPrefix(r.Host, "*") && !isSite
 }
 
 // mayReach reports whether a referral may name a port. An outside server must not direct checks to a private one.
@@ -126,7 +115,7 @@ func (u *authURL) mayReach(f *frontend) bool {
 		f.port == u.port && (f.hostIP == u.Hostname() || u.Hostname() == "localhost")
 }
 
-// find returns the portal that takes a URL. referred is the one that a referral has named, or empty.
+// find returns the portal that a referral has named, if it takes the URL.
 func (p *portals) find(u *authURL, referred string) (portal route, ok bool) {
 	for _, f := range *p.fronts.Load() {
 		if referred == f.address && f.published.Load() && u.mayReach(f) {
@@ -137,11 +126,7 @@ func (p *portals) find(u *authURL, referred string) (portal route, ok bool) {
 			continue
 		}
 		r, ambiguous := all.rules.Choose(u.host, u.target)
-		if r == nil || ambiguous || r.Passthrough {
-			continue
-		}
-		isAddressed := f.protocol == u.Scheme && (u.Port() == "" || f.port == u.port)
-		if r.Name == referred || referred == "" && isAddressed && u.isOwn(r) {
+		if r != nil && !ambiguous && !r.Passthrough && r.Name == referred {
 			return all.follow(r), true
 		}
 	}
@@ -155,12 +140,11 @@ var errPortal = &refusal{
 
 // askURL is authCall.run for a forward_auth with a URL.
 func (f *frontend) askURL(ctx context.Context, c *authCall, u *authURL, q *rules.Request) *refusal {
-	referred := ""
+	portal, ok := route{}, false
 	if r := u.referral.Load(); r != nil && time.Now().Before(r.until) {
-		referred = r.portal
+		portal, ok = f.portals.find(u, r.portal)
 	}
 	// A portal that doesn't allow the client's address may allow this node's, which only the receiver sees.
-	portal, ok := f.portals.find(u, referred)
 	if !ok || portal.rule != nil && !portal.rule.Admits(q.Client) {
 		c.outside = u.URL
 		c.header.Set(clusterField, f.portals.cluster())

@@ -81,17 +81,12 @@ func TestForwardAuthByTheURLOfARoute(t *testing.T) {
 		}, "418 127.0.0.1/sso/check?a /admin [/sso/check?a]", "401"},
 		"checks itself": {func(site, r *api.Route) { r.Rule.ForwardAuth = site.Rule.ForwardAuth }, "508", "508"},
 	} {
-		for _, service := range []string{"s/sso", "other/sso"} {
-			for _, http2 := range []bool{false, true} {
-				t.Run(fmt.Sprint(name, "/", service, "/", http2), func(t *testing.T) {
-					v, _, _ := portalSite(t, http2, func(site, portal *api.Route) {
-						portal.Service = service
-						c.change(site, portal)
-					})
-					v.get("/admin", c.forAnn, asAnn, "X-Orch-Forward-Auth: another.test/")
-					v.get("/in", c.forIn)
-				})
-			}
+		for _, http2 := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, "/", http2), func(t *testing.T) {
+				v, _, _ := portalSite(t, http2, c.change)
+				v.get("/admin", c.forAnn, asAnn, "X-Orch-Forward-Auth: another.test/")
+				v.get("/in", c.forIn)
+			})
 		}
 	}
 }
@@ -112,12 +107,13 @@ func TestForwardAuthByTheURLOfASleepingService(t *testing.T) {
 	require.Contains(t, <-result, "418")
 }
 
-// A route for the name of a server outside the cluster doesn't get its checks, unless it is the stack's own choice.
+// A route for the name of a server outside the cluster doesn't get its checks, not even within one stack: a CDN may
+// send only the URL's path to that server, and the route's pages would admit everybody.
 func TestForwardAuthFollowsItsURL(t *testing.T) {
 	outside := httptest.NewServer(http.HandlerFunc(oauth2Proxy))
 	defer outside.Close()
-	for _, c := range []struct{ service, host, want string }{
-		{"other/sso", "127.0.0.1", "401"}, {"s/sso", "*.0.0.1", "401"}, {"s/sso", "127.0.0.1", "200"},
+	for _, c := range []struct{ service, host string }{
+		{"other/sso", "127.0.0.1"}, {"s/sso", "*.0.0.1"}, {"s/sso", "127.0.0.1"},
 	} {
 		v, p, all := portalSite(t, false, func(_, _ *api.Route) {})
 		at := fmt.Sprint(all[0].HostIp, ":", all[0].Port)
@@ -127,6 +123,6 @@ func TestForwardAuthFollowsItsURL(t *testing.T) {
 		portal := ruled(outside.Listener.Addr().String(), api.ProtocolHTTP, rule, all[1].Targets...)
 		site.Service, portal.Service, portal.HostIp = "s/web", c.service, "127.0.0.2"
 		p.Publish([]*api.Route{site, portal})
-		v.get("/in", c.want)
+		v.get("/in", "401")
 	}
 }

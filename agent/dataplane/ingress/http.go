@@ -21,7 +21,7 @@ const (
 func (f *frontend) serveHTTP(ctx, conns context.Context, l net.Listener) {
 	kept := &pool{dial: f.reach}
 	copies := newMirror(kept)
-	f.auth = newAuthClient()
+	f.auth = newAuthClient(f.certificates)
 	defer f.auth.close()
 	two := newHTTP2(f, l, newTranslator(conns, f, copies))
 	one := newHTTP1(conns, f, copies)
