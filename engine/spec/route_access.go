@@ -48,6 +48,24 @@ func ForwardAuthProblem(a *api.ForwardAuth) (param, problem string) {
 	return "", ""
 }
 
+// AuthRoute returns the index of the first route with the longest path that takes the url of a forward_auth, or -1. It
+// ignores wildcards and unusual ports, since those often lead to something else.
+func AuthRoute(a *api.ForwardAuth, routes []*api.RouteSpec) int {
+	u, err := url.Parse(a.GetUrl())
+	if err != nil || u.Host == "" || !slices.Contains([]string{"", "80", "443"}, u.Port()) {
+		return -1
+	}
+	host, best := strings.ToLower(u.Hostname()), -1
+	for i, r := range routes {
+		rest, ok := strings.CutPrefix(u.Path, strings.TrimSuffix(r.Path, "/"))
+		takes := r.Host == host && ok && (rest == "" || rest[0] == '/' || r.Prefix)
+		if takes && (best < 0 || len(r.Path) > len(routes[best].Path)) {
+			best = i
+		}
+	}
+	return best
+}
+
 // foldHeader maps a character of a header's name as nodes do when they compare it with copy_headers.
 func foldHeader(c rune) rune {
 	if unicode.IsLetter(c) || unicode.IsDigit(c) {
