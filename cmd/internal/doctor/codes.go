@@ -29,6 +29,7 @@ const (
 	CodeServiceOnOneNode
 	CodeServiceConflict // another running stack has one of its ports or routes
 	CodeServiceWarning
+	CodeAuthStopped // the forward_auth service of one of its routes is stopped
 
 	CodeVolumeUnusable
 	CodeVolumeOrphaned

@@ -55,6 +55,7 @@ func (p *clusterStatus) examine() (all []Finding) {
 	for _, s := range p.stacks {
 		p.examineStack(s, add)
 	}
+	p.examineForwardAuth(add)
 	for _, r := range p.routes {
 		if c := r.Certificate; c.GetState() == api.CertificateFailing {
 			add(subject(KindRoute, r.Host).finding(CodeCertificateNotRenewed,
