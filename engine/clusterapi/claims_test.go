@@ -71,6 +71,11 @@ func TestOnlyOneRunningStackHasAPortOrARoute(t *testing.T) {
 			require.ErrorContains(d, errorOf(d.run(d.with("a", "web:1"), false)), d.what)
 			require.NoError(d, d.scale("a/web"), "it stays stopped")
 			require.Empty(d, d.View().ServedRoutes(d.View().Service("a/web")), "nodes would respond with 503")
+			listed, err := d.ListRoutes(d.Context(), connect.NewRequest(&api.ListRoutesRequest{}))
+			require.NoError(d, err)
+			for _, r := range listed.Msg.Routes {
+				require.Equal(d, r.Service == "a/web", r.HandOver != "", r.Service)
+			}
 			require.NoError(d, d.set("b", api.StackStop))
 			require.NoError(d, d.set("a", api.StackStart))
 			d.finish(d.without("b", "web:1"))

@@ -52,6 +52,9 @@ func routes(v state.View, now time.Time) (all []*api.RouteStatus) {
 			problem := status.Route(v, r)
 			for _, name := range spec.RouteNames(r) {
 				handOver := status.HandOver(v, svc, r, name)
+				if handOver == "" && v.Stack(svc.Stack).GetStopped() {
+					handOver = servedInstead(v, svc, r, name)
+				}
 				status := &api.RouteStatus{Host: name, Path: "/", Service: svc.Id, Redirect: r.Host, Spec: r}
 				status.Problem, status.HandOver = problem, handOver
 				if name == r.Host {
@@ -68,6 +71,16 @@ func routes(v state.View, now time.Time) (all []*api.RouteStatus) {
 		return cmp.Or(strings.Compare(a.Host, b.Host), strings.Compare(a.Path, b.Path))
 	})
 	return all
+}
+
+// servedInstead says which running service has taken a host name of a stopped stack's route, or returns "".
+func servedInstead(v state.View, svc *api.Service, r *api.RouteSpec, name string) string {
+	for _, rival := range v.AllRivals(svc, r) {
+		if rival.Serves && !v.Stack(rival.Service.Stack).GetStopped() && spec.NameClashes(r, name, rival.Route) {
+			return "stopped; served by " + rival.Service.Id
+		}
+	}
+	return ""
 }
 
 // RetryRoute has the CAs asked for a host name's certificate now, despite earlier failures.

@@ -76,7 +76,7 @@ func (s *clusterState) routeState(r *api.RouteStatus) cell {
 		return cell{State: badge{"waiting", busy}}
 	case c != nil && !c.ExpiresAt.AsTime().After(s.at):
 		return cell{State: badge{"no certificate", bad}}
-	case r.HandOver != "":
+	case r.HandOver != "" && svc.GetState() != api.ServiceStopped:
 		return cell{State: badge{"handing over", busy}}
 	case r.Redirect != "" || svc.GetReady() > 0:
 		return cell{State: badge{"serving", good}}
