@@ -199,7 +199,7 @@ func (o *runOptions) deploy(
 	request.Confirm = !o.yes && o.plan == ""
 	applied, err := apply(ctx, client, request)
 	if err == nil && applied.Msg.Unconfirmed {
-		if err := confirmReverts(cmd, applied.Msg); err != nil {
+		if err := confirmReverts(cmd, applied.Msg, o.keep); err != nil {
 			return err
 		}
 		request.Confirm, request.BaseRelease, request.SpecHash = false, applied.Msg.Release, applied.Msg.SpecHash
@@ -249,15 +249,18 @@ func apply(
 }
 
 // confirmReverts asks whether a release may revert what operators changed.
-func confirmReverts(cmd *cobra.Command, a *api.ApplyResponse) error {
+func confirmReverts(cmd *cobra.Command, a *api.ApplyResponse, keep bool) error {
 	list := "  " + strings.Join(a.Reverts, "\n  ")
+	ways := "To keep a rollback or a removal, change the playbook."
+	if !keep {
+		ways = "To keep replica counts and parameters, use --keep. " + ways
+	}
 	if cli.Terminal(cmd) == nil {
 		return cli.Exit(1, fmt.Sprintf("orch: nothing was changed: this release would revert what operators changed "+
-			"in stack %s:\n%s\nDeploy it with --yes, or with --keep to start from the stack's current state.",
-			a.Stack, list))
+			"in stack %s:\n%s\n%s\nTo deploy it anyway, use --yes.", a.Stack, list, ways))
 	}
 	render.PrintChanges(cmd.ErrOrStderr(), a.Changes)
-	question := fmt.Sprintf("This reverts what operators changed (--keep would not):\n%s\nDeploy it?", list)
+	question := fmt.Sprintf("This reverts what operators changed:\n%s\n%s\nDeploy it?", list, ways)
 	return cli.ConfirmInteractive(cmd, false, func() (string, error) { return question, nil })
 }
 
