@@ -33,14 +33,14 @@ func (s *Server) checkClaims(ctx context.Context, v state.View, c *api.Command) 
 	if err := recheckLimits(ctx, v, put.Release.Spec); err != nil {
 		return err
 	}
-	return s.draftError(draft.CheckClaims(v, put.Release.Spec, put.KeepStopped))
+	return s.draftError(draft.CheckClaims(ctx, v, put.Release.Spec, put.KeepStopped))
 }
 
 func checkStart(ctx context.Context, v state.View, stack string) error {
 	if !v.Stack(stack).GetStopped() {
 		return nil
 	}
-	err := draft.CheckClaims(v, &api.StackSpec{Name: stack, Services: v.PossibleSpecs(stack)}, false)
+	err := draft.CheckClaims(ctx, v, &api.StackSpec{Name: stack, Services: v.PossibleSpecs(stack)}, false)
 	if err == nil {
 		return nil
 	}
@@ -64,5 +64,5 @@ func (s *Server) checkRetry(ctx context.Context, v state.View, c *api.Command) e
 	if _, err := s.admit(ctx, v, r.Spec); err != nil {
 		return err
 	}
-	return s.draftError(draft.CheckClaims(v, r.Spec, true))
+	return s.draftError(draft.CheckClaims(ctx, v, r.Spec, true))
 }

@@ -88,7 +88,7 @@ func TestOnlyOneRunningStackHasAPortOrARoute(t *testing.T) {
 			remove := &api.SetStack{Name: "a", Action: api.StackRemove}
 			d.world.State.Apply(d.View().Index()+1, &api.Command{Kind: &api.Command_SetStack{SetStack: remove}})
 			require.True(d, d.View().Stack("a").GetRemoved(), "any release starts it again")
-			require.ErrorContains(d, draft.CheckClaims(d.View(), d.with("a", "web:1"), true), d.what)
+			require.ErrorContains(d, draft.CheckClaims(d.Context(), d.View(), d.with("a", "web:1"), true), d.what)
 		},
 		"undoing a move": func(d claimDesk) {
 			rollBack := func(stack string) error {

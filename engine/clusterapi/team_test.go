@@ -155,6 +155,7 @@ func TestAHostNameBelongsToItsStack(t *testing.T) {
 	require.NoError(t, set(b, "b", api.StackStop))
 	require.NoError(t, run(t.Context(), "c", "one.test", "/"))
 	wantDenied(t, set(b, "b", api.StackStart), "a route that an admin has given away")
+	require.ErrorContains(t, set(b, "b", api.StackStart), "ask an operator", "it may not use take_over")
 }
 
 // heldStore holds the release of stack b back until release is closed.

@@ -1,18 +1,21 @@
 package draft
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/security/access"
+	"orch/engine/security/ca"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
 
 // CheckClaims refuses the ports and routes that another stack has or reserves. A stack has none while it is
 // stopped. A conflict that already exists is left to doctor, so that it can't block a rollback.
-func CheckClaims(v state.View, next *api.StackSpec, keepStopped bool) error {
+func CheckClaims(ctx context.Context, v state.View, next *api.StackSpec, keepStopped bool) error {
 	claiming := slices.DeleteFunc(slices.Clone(next.Services), func(s *api.ServiceSpec) bool {
 		return len(s.Routes) == 0 && !slices.ContainsFunc(s.Ports, func(p *api.PortSpec) bool { return p.Publish > 0 })
 	})
@@ -21,6 +24,7 @@ func CheckClaims(v state.View, next *api.StackSpec, keepStopped bool) error {
 		return nil
 	}
 	c := &claimCheck{next: next, seen: map[[3]string]bool{}}
+	c.mayChange = func(stack string) bool { return access.MayChange(v, ca.From(ctx), stack) == nil }
 	if !isStopped {
 		c.running = specsOf(v, next.Name)
 	}
@@ -60,6 +64,8 @@ type claimCheck struct {
 	running  []*api.ServiceSpec // of the same stack
 	seen     map[[3]string]bool // a service, another stack, and what they conflict over
 	problems []error
+
+	mayChange func(stack string) bool // whether the caller could follow advice that affects that stack
 }
 
 func (c *claimCheck) add(origin, format string, args ...any) {
@@ -89,6 +95,9 @@ func (c *claimCheck) conflicts(svc *api.ServiceSpec, stack string, other *api.Se
 		if !isPresent {
 			theirs = "reserves until a release without it has succeeded"
 			way = fmt.Sprintf("wait for that, or free it now with `orch stack stop %s`", stack)
+		}
+		if !c.mayChange(stack) {
+			way = fmt.Sprintf("choose another one, or ask an operator who may deploy stack %q to free it", stack)
 		}
 		c.add(x.Origin, "service %q %s %s, which service %q of stack %q %s: %s",
 			svc.Name, ours, x.What, other.Name, stack, theirs, way)

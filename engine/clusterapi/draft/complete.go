@@ -39,7 +39,7 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 			return nil, err
 		}
 	}
-	if err := CheckClaims(v, stack, d.KeepStopped); err != nil {
+	if err := CheckClaims(ctx, v, stack, d.KeepStopped); err != nil {
 		return nil, err
 	}
 	if err := d.checkData(v); err != nil {
