@@ -2,8 +2,10 @@ package confine
 
 import (
 	"errors"
+	"net"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/distribution/reference"
@@ -54,7 +56,10 @@ func (f *finder) images(origin string, t *api.TaskSpec) {
 }
 
 func parseRegistry(host string) (string, error) {
-	if _, err := reference.WithName(host + "/image"); err != nil || strings.Contains(host, "/") {
+	_, port, _ := net.SplitHostPort(host)
+	n, err := strconv.ParseUint(port, 10, 16)
+	hasBadPort := port != "" && (err != nil || n == 0)
+	if _, err := reference.WithName(host + "/image"); err != nil || hasBadPort || strings.Contains(host, "/") {
 		return "", errors.New("give the host that the names of its images start with, such as 10.0.0.5:5000")
 	}
 	return strings.ToLower(host), nil

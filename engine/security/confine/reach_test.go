@@ -143,7 +143,7 @@ func TestAnImageNeedsAGrantForItsRegistry(t *testing.T) {
 		needs(t, task(image+`build {}`), "")
 	}
 	require.False(t, confine.Allows([]string{"registry:r.test"}, "registry:r.test:22"))
-	for _, host := range []string{"https://r.test", "r.test/team", "*.test", "u@r.test", "r.test:x"} {
+	for _, host := range []string{"https://r.test", "r.test/team", "*.test", "u@r.test", "r.test:x", "r:0", "r:99999"} {
 		_, err := confine.ParseGrant("registry:" + host)
 		require.ErrorContains(t, err, "give the host", host)
 	}
