@@ -19,6 +19,7 @@ import (
 	"orch/cmd/orch/language"
 	"orch/engine/api"
 	"orch/engine/security/grants"
+	"orch/internal/span"
 	"orch/playbooks/compose"
 )
 
@@ -83,7 +84,8 @@ func nameWithin(patterns []string, unique string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("cannot create a temporary stack, because you are limited to the stacks %s: use `orch exec` "+
-		"or `orch job run` there, or ask an admin for a pattern that ends in *", strings.Join(patterns, ", "))
+		"or `orch job run` there, or ask an admin for a second operator: "+
+		"`orch operator add NAME --role deploy --stack 'NAME-*'`", strings.Join(patterns, ", "))
 }
 
 // runOnce deploys a playbook with one job, which is in a file, follows its run and removes all of it.
@@ -110,6 +112,7 @@ func runOnce(cmd *cobra.Command, p *compose.Playbook, path, job string) error {
 	if err != nil {
 		return err
 	}
+	started := time.Now()
 	if _, err := apply(ctx, client, request); err != nil {
 		if strings.Contains(clients.Explain(err), "memory_limit") {
 			fmt.Fprintln(cmd.ErrOrStderr(), "With this command, --limit-memory sets memory_limit.")
@@ -117,6 +120,9 @@ func runOnce(cmd *cobra.Command, p *compose.Playbook, path, job string) error {
 		return applyError(err)
 	}
 	run, err := followFirst(cmd, client, job)
+	if connect.CodeOf(err) == connect.CodeNotFound {
+		return removedEarly(p.Name, evaluated.Spec.Ttl.AsDuration(), time.Since(started))
+	}
 	if removed := removeStack(ctx, client, p.Name); removed != nil {
 		return errors.Join(err, removed)
 	}
@@ -129,6 +135,15 @@ func runOnce(cmd *cobra.Command, p *compose.Playbook, path, job string) error {
 		return &cli.ExitError{Code: int(run.ExitCode)}
 	}
 	return render.JobError(job, run)
+}
+
+// removedEarly returns the error for a command whose stack is gone after some time. ttl is 0 if it had none.
+func removedEarly(stack string, ttl, elapsed time.Duration) error {
+	if ttl > 0 && elapsed >= ttl {
+		return fmt.Errorf("the command was stopped, because its stack %s expired after %s, which is your limit; "+
+			"an admin can raise it with `orch operator limit`", stack, span.Format(ttl))
+	}
+	return fmt.Errorf("the command was stopped, because an operator removed its job from stack %s", stack)
 }
 
 // followFirst waits until the first run of a job has started, and follows it.

@@ -3,6 +3,7 @@ package deploy
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -20,4 +21,10 @@ func TestATemporaryStackMatchesAPattern(t *testing.T) {
 		_, err := nameWithin([]string{pattern}, "once-x")
 		require.ErrorContains(t, err, "ask an admin", "it could replace and remove a stack of the team")
 	}
+}
+
+func TestRunOnceSaysWhyItsStackIsGone(t *testing.T) {
+	require.ErrorContains(t, removedEarly("s", time.Minute, time.Hour), "expired after 1m")
+	require.ErrorContains(t, removedEarly("s", time.Hour, time.Minute), "an operator removed")
+	require.ErrorContains(t, removedEarly("s", 0, time.Minute), "an operator removed")
 }
