@@ -33,6 +33,10 @@ func (w *writer) choose(old, row *api.Volume) {
 	}
 }
 
+// keepsUndeleted is the command set since which a disposable volume outlasts an operation that began without its stack.
+// An operator has taken such a volume out of the trash, or is restoring it.
+const keepsUndeleted = 12
+
 // followVolume makes the changes that follow from that of a row. Either may be nil.
 func (w *writer) followVolume(old, row *api.Volume) {
 	if old == nil {
@@ -49,7 +53,9 @@ func (w *writer) followVolume(old, row *api.Volume) {
 	case w.Stack(old.Stack()) != nil:
 	case row == nil:
 		w.deleteSecrets(old.Stack())
-	case old.Busy() && !row.Busy(): // the stack went during the operation
+	case !old.Busy() || row.Busy():
+	case w.set >= keepsUndeleted && old.Operation.Release == 0 && row.Exists && isDisposable(row):
+	default: // the stack went during the operation
 		w.releaseVolume(row)
 	}
 }
