@@ -16,7 +16,7 @@ import (
 const (
 	// restTime is how long the cluster gets to settle after the last command. Unused services are asleep by then.
 	restTime = 20 * time.Minute
-	// maxAdvice is how many pieces of advice an operator follows for one service.
+	// maxAdvice is how many changes an operator makes for one service.
 	maxAdvice = 20
 )
 
@@ -92,25 +92,30 @@ func relatedStacks(svc *api.Service) (all []string) {
 	return all
 }
 
-// followAdvice does what doctor advises until a service responds. It also reads the output of each command for further
-// advice. Where there is a choice, it is random, but always the same for a script.
+// followAdvice does what doctor advises until a service responds. It also takes the advice of the commands that doctor
+// names, and of their refusals. Where there is a choice, it is random, but always the same for a script.
 func (c *cluster) followAdvice(id string) {
-	r, tried, output := rand.New(rand.NewPCG(uint64(c.Now.Unix()), 0)), map[string]int{}, ""
+	r, tried, refusal := rand.New(rand.NewPCG(uint64(c.Now.Unix()), 0)), map[string]int{}, ""
 	for range maxAdvice {
-		if c.fault != nil || c.isServing(id) {
-			return
+		text := refusal + c.diagnosis(id)
+		for _, line := range c.advice(id, text) {
+			if onlyReads.MatchString(line) {
+				output, _ := c.run(line + " &") // some exit with 1 while a service is down
+				text += output
+			}
 		}
-		lines := c.advice(id, output)
-		if lines = slices.DeleteFunc(lines, func(line string) bool { return tried[line] > 0 }); len(lines) == 0 {
-			lines = c.advice(id, output+c.diagnosis(id))
-		}
+		lines := slices.DeleteFunc(c.advice(id, text), onlyReads.MatchString)
 		if len(lines) == 0 {
 			break
 		}
 		r.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
 		line := slices.MinFunc(lines, func(a, b string) int { return tried[a] - tried[b] })
 		tried[line]++
-		if output, _ = c.run(line); !onlyReads.MatchString(line) && c.responds(id) {
+		output, err := c.run(line)
+		if refusal = ""; err != nil {
+			refusal = output
+		}
+		if c.fault != nil || c.responds(id) {
 			return
 		}
 	}
@@ -118,21 +123,22 @@ func (c *cluster) followAdvice(id string) {
 }
 
 var (
-	quoted    = regexp.MustCompile("`(orch [^`]+)`")
+	quoted    = regexp.MustCompile("`(orch [^`]+)`|for an operator: (orch [^;\n]+)")
 	onlyReads = regexp.MustCompile(`^orch (explain|status|ps|doctor|\w+ (ls|watch|inspect|scaling|releases))\b`)
 	// unsimulated matches the commands that need a real host or a file.
 	unsimulated = regexp.MustCompile(
 		`^orch (bootstrap|upgrade|join|run|deploy|plan|logs|events|cluster|route check|volume (im|ex)port)\b`)
 	// needsRelease matches the problems that are in a playbook.
-	needsRelease = regexp.MustCompile(crash + "|deploy the version that should run|or remove the dependency|in its playbook")
-	downNode     = regexp.MustCompile(`node (n\d)(?:: it has been down|: Docker can't be used| back)`)
+	needsRelease = regexp.MustCompile(
+		crash + "|deploy the version that should run|or remove the dependency|(in its|the changed) playbook")
+	downNode = regexp.MustCompile(`node (n\d)(?:: it has been down|: Docker can't be used| back)`)
 )
 
 // advice returns the lines of a script that do what a text advises for a service.
 func (c *cluster) advice(id, text string) (lines []string) {
 	for _, m := range quoted.FindAllStringSubmatch(text, -1) {
 		for _, host := range hosts {
-			if line := strings.ReplaceAll(m[1], "NODE", host); !unsimulated.MatchString(line) {
+			if line := strings.ReplaceAll(m[1]+m[2], "NODE", host); !unsimulated.MatchString(line) {
 				lines = append(lines, line)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -23,8 +24,10 @@ import (
 
 var cases = flag.Int("cases", 40, "how many scripts the property draws")
 
-// maxLines is the length of the longest script that is drawn.
-const maxLines = 40
+const (
+	maxLines      = 40 // of a script that is drawn
+	shrinkTimeout = 30 * time.Second
+)
 
 // TestMain keeps `orch node rm` from looking up the hostnames of routes.
 func TestMain(m *testing.M) {
@@ -142,7 +145,11 @@ func replay(t *testing.T, script []string) *cluster {
 // shrink drops the lines of a script, and then the features, without which it still breaks the same rule.
 func shrink(t *testing.T, script []string, failed *cluster) ([]string, *cluster) {
 	rule, _, _ := strings.Cut(failed.fault.Error(), ":")
+	deadline := time.Now().Add(shrinkTimeout)
 	try := func(from, to int, lines ...string) {
+		if time.Now().After(deadline) {
+			return
+		}
 		shorter := slices.Concat(script[:from], lines, script[to:])
 		if c := replay(t, shorter); c.fault != nil && strings.HasPrefix(c.fault.Error(), rule) {
 			script, failed = shorter, c
