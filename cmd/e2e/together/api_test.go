@@ -52,7 +52,10 @@ func (c *cluster) handler() http.Handler {
 }
 
 func (c *cluster) client(operator string) clients.Cluster {
-	return apiconnect.NewClusterServiceClient(connection{c, operator}, "http://cluster.test")
+	if c.clients[operator] == nil {
+		c.clients[operator] = apiconnect.NewClusterServiceClient(connection{c, operator}, "http://cluster.test")
+	}
+	return c.clients[operator]
 }
 
 // connection passes an operator's requests to the API in memory.

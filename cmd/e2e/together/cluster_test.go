@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/engine/clusterapi"
 	"orch/engine/control/rotate"
@@ -31,6 +32,7 @@ type cluster struct {
 	*simulate.World
 	key     seal.Key
 	api     http.Handler
+	clients map[string]clients.Cluster // by operator
 	history *event.Ring
 	oracle  *simtest.Oracle
 	// playbooks has the features with which each stack was deployed last.
@@ -61,7 +63,7 @@ func newCluster() *cluster {
 	c := &cluster{
 		World: simulate.New(), key: seal.Key{}, history: event.NewRing(), playbooks: map[string][]string{},
 		watchers: map[*watcher]bool{}, rows: rows{}, previews: map[string]bool{}, rewinds: map[string]bool{},
-		kept: map[string]bool{}, called: map[string]bool{},
+		clients: map[string]clients.Cluster{}, kept: map[string]bool{}, called: map[string]bool{},
 	}
 	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
 	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.committed, true, true, true

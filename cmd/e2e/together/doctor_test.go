@@ -93,11 +93,11 @@ func relatedStacks(svc *api.Service) (all []string) {
 }
 
 // followAdvice does what doctor advises until a service responds. It also takes the advice of the commands that doctor
-// names, and of their refusals. Where there is a choice, it is random, but always the same for a script.
+// names. Where there is a choice, it is random, but always the same for a script.
 func (c *cluster) followAdvice(id string) {
-	r, tried, refusal := rand.New(rand.NewPCG(uint64(c.Now.Unix()), 0)), map[string]int{}, ""
+	r, tried, result := rand.New(rand.NewPCG(uint64(c.Now.Unix()), 0)), map[string]int{}, ""
 	for range maxAdvice {
-		text := refusal + c.diagnosis(id)
+		text := result + c.diagnosis(id)
 		for _, line := range c.advice(id, text) {
 			if onlyReads.MatchString(line) {
 				output, _ := c.run(line + " &") // some exit with 1 while a service is down
@@ -111,11 +111,7 @@ func (c *cluster) followAdvice(id string) {
 		r.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
 		line := slices.MinFunc(lines, func(a, b string) int { return tried[a] - tried[b] })
 		tried[line]++
-		output, err := c.run(line)
-		if refusal = ""; err != nil {
-			refusal = output
-		}
-		if c.fault != nil || c.responds(id) {
+		if result, _ = c.run(line); c.fault != nil || c.responds(id) {
 			return
 		}
 	}

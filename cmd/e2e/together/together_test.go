@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -35,6 +36,7 @@ func TestMain(m *testing.M) {
 		return nil, errors.New("the simulation has no DNS")
 	}}
 	_, _ = net.LookupHost("shop.test") // creates the resolver's global channel outside of synctest
+	debug.SetGCPercent(400)            // the cases keep little, and make much garbage
 	m.Run()
 }
 
