@@ -13,6 +13,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control"
+	"orch/engine/control/status"
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
 	"orch/engine/state"
@@ -79,6 +80,28 @@ func TestAWakeThatWaitsForAScaledAwayTaskHasNoProblem(t *testing.T) {
 	require.NoError(t, w.Advance(time.Minute))
 	require.Equal(t, 1, w.Serving("shop/web"))
 	require.True(t, slices.ContainsFunc(w.State.View().TasksOf("busy/web"), state.IsLingering), "one is enough")
+}
+
+func TestAScaledAwayTaskIsNotReadyWhenItsSlotReturns(t *testing.T) {
+	for _, after := range []time.Duration{0, time.Minute} {
+		for _, order := range []string{api.OrderStopFirst, api.OrderStartFirst} {
+			w := simtest.New()
+			addNodes(t, w, "a")
+			scaleAway(t, w, 1)
+			require.NoError(t, w.Advance(after))
+			w.Committed = func(v state.View, _ []state.Delta) error {
+				s := status.Service(v, v.Service("busy/web"), w.Now)
+				if s.Want > 0 && !slices.ContainsFunc(v.TasksOf("busy/web"), state.Serving) {
+					require.False(t, s.Converged || s.Ready > 0, "%s after %s: %v", order, after, s)
+				}
+				return nil
+			}
+			again := halves(w, "busy", 1)
+			again.Services[0].Update.Order = order
+			runFor(t, w, again, time.Minute)
+			require.Equal(t, 1, w.Serving("busy/web"))
+		}
+	}
 }
 
 func TestAnElectionDoesNotKeepATaskFromLingering(t *testing.T) {

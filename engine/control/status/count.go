@@ -95,7 +95,7 @@ func (s *summary) slot(slot *api.Slot, tasks []*api.Task) {
 		if known && st >= api.TaskState_TASK_STATE_STARTING && st <= api.TaskState_TASK_STATE_RUNNING {
 			s.Running++
 		}
-		if known && state.Ready(t) { // also while it drains, as it still serves then
+		if known && isReady(t) {
 			ready = true
 			updated = updated || t.Version == slot.Version && slot.Version == s.svc.Version
 		}
@@ -115,10 +115,16 @@ func (s *summary) slot(slot *api.Slot, tasks []*api.Task) {
 		s.ended(slot, tasks)
 	case live == 1 && updated:
 		s.settled++
+	case state.Declared(slot) && live > 0 && state.IsScaledAway(latest):
+		s.hands = cmp.Or(s.hands, fmt.Sprintf("waiting for the old task %s to stop", latest.Id))
 	case live > 1 && updated:
 		s.handsOver(slot, tasks)
 	}
 }
+
+// isReady reports whether a task makes its slot ready. One that drains still serves, but one that was scaled away
+// doesn't come back with its slot.
+func isReady(t *api.Task) bool { return state.Ready(t) && !state.IsScaledAway(t) }
 
 // isEnding reports whether all tasks of the service have to end, even those that linger.
 func (s *summary) isEnding() bool { return s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() }

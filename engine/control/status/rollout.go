@@ -43,8 +43,8 @@ func slotStatus(v state.View, r *api.Rollout, slot *api.Slot, tasks []*api.Task)
 	var shown *api.Task
 	for _, t := range tasks {
 		better := shown == nil || t.Attempt > shown.Attempt
-		if shown != nil && state.Ready(t) != state.Ready(shown) {
-			better = state.Ready(t)
+		if shown != nil && isReady(t) != isReady(shown) {
+			better = isReady(t)
 		}
 		if better {
 			shown = t
@@ -56,7 +56,7 @@ func slotStatus(v state.View, r *api.Rollout, slot *api.Slot, tasks []*api.Task)
 	if shown == nil {
 		return s
 	}
-	s.Task, s.Ready, s.Updated = shown.Id, state.Ready(shown), r != nil && shown.Version == r.ToVersion
+	s.Task, s.Ready, s.Updated = shown.Id, isReady(shown), r != nil && shown.Version == r.ToVersion
 	s.State = strings.ToLower(strings.TrimPrefix(shown.Status.GetState().String(), "TASK_STATE_"))
 	if n := v.Node(shown.NodeId); n != nil {
 		s.Node = n.Name
