@@ -102,7 +102,7 @@ func taskEvent(before, after *api.Task) []*api.Event {
 			e.Type = "task.ready"
 		}
 	case before.Cut == 0 && after.Cut > 0:
-		e.Type, e.Message = "task.cut", cutText(after.Cut)
+		e.Type, e.Message = "task.cut", cutText(after.Cut, state.IsLingering(before))
 	case after.Wait != nil && !phrase.Same(phrase.ReasonOf(before.Wait), phrase.ReasonOf(after.Wait)):
 		e.Type, e.Message = "task.waits", phrase.Reason(after.Wait)
 	default:
@@ -112,10 +112,14 @@ func taskEvent(before, after *api.Task) []*api.Event {
 }
 
 // cutText describes what was in flight to a task when its time to drain ended.
-func cutText(n uint32) string {
+func cutText(n uint32, hasLingered bool) string {
 	what := fmt.Sprintf("%d connections or requests were", n)
 	if n == 1 {
 		what = "1 connection or request was"
+	}
+	if hasLingered {
+		return what + " still in flight when the scaled-away task had to make way for another task or change, " +
+			"or had used up its hour; whatever it doesn't finish before it exits is cut"
 	}
 	return what + " still in flight when the drain timeout expired; whatever the task doesn't finish before it " +
 		`exits is cut. To wait longer, raise the service's drain, as in drain = "5m"`
