@@ -78,11 +78,14 @@ func (p *pass) deletesRepository(s *subject, run *api.BackupRun) bool {
 }
 
 // fate says what will become of the backups of an orphaned track.
-func (t *track) fate() (problem, advice string) {
+func (t *track) fate(v state.View) (problem, advice string) {
 	if slices.ContainsFunc(t.usable, func(b *api.Backup) bool { return !b.Disposable }) {
 		return "its stack is gone", "the backups stay until an admin runs `orch backup rm " + t.id + " --all`"
 	}
 	advice = "the backups expire once the volume has left the trash"
+	if slices.ContainsFunc(v.Copies(t.id), func(row *api.Volume) bool { return !row.InTrash() }) {
+		advice = "the backups expire once the volume is removed with `orch volume rm " + t.id + "` and purged"
+	}
 	if since := t.usable[0].OrphanedAt; since != nil {
 		advice += ", but not before " + since.AsTime().Add(keepOrphaned).Format(time.RFC3339)
 	}

@@ -82,6 +82,20 @@ func TestAPreviewLeavesNothing(t *testing.T) {
 	w.requireAllGoes()
 }
 
+func TestTheBackupsOfAnUndeletedVolumeStayUntilTheyAreDeleted(t *testing.T) {
+	w := afterPreview(t)
+	w.must(w.Act(volume.Undelete, &api.VolumeRequest{Volume: data}))
+	w.pass(week)
+	require.Contains(t, w.status().Advice, "`orch volume rm "+data+"`")
+	c, err := backup.Delete(w.view(), data, nil, w.Now)
+	w.must(err)
+	_, err = w.Propose(&api.Command{Kind: &api.Command_ChangeBackups{ChangeBackups: c}})
+	w.must(err)
+	w.pass(week)
+	_, err = backup.Delete(w.view(), data, nil, w.Now)
+	require.EqualError(t, err, `volume "app/data" has no backups`)
+}
+
 func TestAPreviewThatEndsDuringItsFirstBackupLeavesNothing(t *testing.T) {
 	w := newWorld(t)
 	w.TargetFault("offsite", simulate.Hangs)

@@ -205,6 +205,9 @@ func Cancel(v state.View, subject, by string, now time.Time) (*api.ChangeBackups
 // Delete returns the change that gives up backups of a subject, by the starts of their ids, or all of them.
 func Delete(v state.View, subject string, ids []string, now time.Time) (*api.ChangeBackups, error) {
 	s, err := find(v, subject)
+	if err != nil && len(v.Copies(subject)) > 0 { // without the advice to declare some
+		return nil, refuse(state.NotFound, "volume %q has no backups", subject)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -63,7 +63,7 @@ func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 	}
 	if t.spec == nil {
 		if st.Target = t.usable[0].Target; t.isOrphaned(v) && !v.IsRehearsal() {
-			st.Problem, st.Advice = t.fate()
+			st.Problem, st.Advice = t.fate(v)
 		}
 		return st
 	}
