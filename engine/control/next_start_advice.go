@@ -61,7 +61,8 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 		move := operation.MoveRequest{Volume: h.Row.Id, From: h.Node}
 		if _, err := operation.Move(t.view, move, t.now); err == nil {
 			node = t.view.Node(h.Node).GetName()
-			return node, "run `orch volume move " + shellwords.Quote(h.Row.Id) + " --node " + node + "`"
+			return node, "run `orch volume move " + shellwords.Quote(h.Row.Id) + " --node " + node +
+				"` to move the volume away from " + node
 		}
 	}
 	var best []string
