@@ -188,6 +188,7 @@ func (c *copier) send(task, dir string, pack func(io.Writer) error) error {
 
 func (c *copier) open(task string, step *api.TunnelCopy, argv ...string) (*tunnels.Link, error) {
 	command := &api.TunnelCommand{Argv: argv, Stdin: step.Step == api.TunnelCopy_STEP_UNPACK}
+	defer explainWait(c.cmd.ErrOrStderr(), task)()
 	return tunnels.Open(c.cmd.Context(), c.client, &api.TunnelStart{
 		Target: task, What: &api.TunnelStart_Command{Command: command}, Copy: step,
 	})

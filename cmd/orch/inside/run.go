@@ -29,7 +29,9 @@ const maxInterrupts = 2
 // code of that as an error.
 func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) error {
 	target, c := start.Target, start.GetCommand()
+	endWait := explainWait(cmd.ErrOrStderr(), target)
 	l, err := tunnels.Open(cmd.Context(), client, start)
+	endWait()
 	if err != nil {
 		return err
 	}
