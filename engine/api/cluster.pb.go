@@ -4207,6 +4207,7 @@ func (x *SetStackRequest) GetForce() bool {
 
 type SetStackResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Warnings      []string               `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"` // about the sleeping services whose room a start takes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4239,6 +4240,13 @@ func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use SetStackResponse.ProtoReflect.Descriptor instead.
 func (*SetStackResponse) Descriptor() ([]byte, []int) {
 	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *SetStackResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type RollbackStackRequest struct {
@@ -11399,8 +11407,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0fSetStackRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x14\n" +
-	"\x05force\x18\x03 \x01(\bR\x05force\"\x12\n" +
-	"\x10SetStackResponse\"\x88\x01\n" +
+	"\x05force\x18\x03 \x01(\bR\x05force\".\n" +
+	"\x10SetStackResponse\x12\x1a\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\x88\x01\n" +
 	"\x14RollbackStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +

@@ -129,11 +129,15 @@ func (s *Server) SetStack(
 			return nil, s.draftError(err)
 		}
 	}
+	out := &api.SetStackResponse{}
+	if r.Msg.Action == api.StackStart {
+		out.Warnings = s.drafts().StartWarnings(ctx, r.Msg.Name)
+	}
 	_, err := s.propose(ctx, &api.Command{
 		Kind: &api.Command_SetStack{SetStack: &api.SetStack{Name: r.Msg.Name, Action: r.Msg.Action}},
 	})
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&api.SetStackResponse{}), nil
+	return connect.NewResponse(out), nil
 }

@@ -70,6 +70,28 @@ func TestGivingAwayTheMemoryOfASleeper(t *testing.T) {
 	require.Empty(t, events())
 }
 
+func TestStartingAStackWarnsAboutTheMemoryOfASleeper(t *testing.T) {
+	d := newSleepDesk(t)
+	d.must(stackOf("t", d.filling("hog")))
+	set := func(action string) []string {
+		require.NoError(t, d.world.Advance(time.Hour))
+		r, err := d.SetStack(t.Context(), connect.NewRequest(&api.SetStackRequest{Name: "t", Action: action}))
+		require.NoError(t, err)
+		return r.Msg.Warnings
+	}
+	require.Empty(t, set(api.StackStop))
+	require.Regexp(t, "s/web is asleep, and after this start it can't wake: .* lacks memory", set(api.StackStart))
+	require.Empty(t, set(api.StackStart))
+}
+
+func TestATunnelToAServicePinnedAtZeroAdvisesUnpinning(t *testing.T) {
+	d := newSleepDesk(t)
+	_, err := d.scale(t.Context(), &api.ScaleServiceRequest{Service: "s/web"})
+	require.NoError(t, err)
+	_, err = d.OpenTunnel(t.Context(), connect.NewRequest(&api.OpenTunnelRequest{Target: "s/web"}))
+	require.ErrorContains(t, err, "`orch service scale s/web --auto`")
+}
+
 func TestASleeperNeedsItsNode(t *testing.T) {
 	d := newSleepDesk(t)
 	for node, want := range map[string]int{"a": 1, "b": 0} {

@@ -187,6 +187,10 @@ func runningTask(v state.View, target string) (*api.Task, error) {
 		if err := draft.CheckStarted(v, service); err != nil {
 			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 		}
+		if svc := v.Service(service); state.IsPinned(svc) && state.Replicas(svc) == 0 {
+			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
+				"service %s is pinned at 0 tasks: `orch service scale %[1]s --auto` unpins it", service))
+		}
 		return nil, connect.NewError(connect.CodeFailedPrecondition, notRunning(target, all))
 	}
 	return best, nil

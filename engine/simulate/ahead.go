@@ -16,6 +16,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control"
 	"orch/engine/control/rollout"
+	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -113,6 +114,18 @@ func Ahead(
 	}
 	slices.SortFunc(tasks, func(a, b *api.PlannedTask) int { return state.CompareSlots(a.Slot, b.Slot) })
 	return rollouts, tasks, after, nil
+}
+
+// Started is like Ahead for the start of a stopped stack. It returns the cluster once the stack has converged.
+func Started(ctx context.Context, v state.View, stack string, s rollout.Strategy, now time.Time) (state.View, error) {
+	w := flawless(v, s, now)
+	w.planOnly(stack, func(state.View, []state.Delta) error { return ctx.Err() })
+	start := &api.SetStack{Name: stack, Action: api.StackStart}
+	if _, err := w.Propose(&api.Command{Kind: &api.Command_SetStack{SetStack: start}}); err != nil {
+		return v, err
+	}
+	err := w.runUntil(ctx, stack, func(v state.View) bool { return status.Stack(v, stack, w.Now).GetConverged() })
+	return w.State.View(), err
 }
 
 // planOnly has the leader plan only for those services of a stack that have changed, and sets Committed.

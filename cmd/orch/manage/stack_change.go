@@ -36,8 +36,12 @@ func stackStart() *cobra.Command {
 		Use: "start STACK", Short: "Start a stopped stack", Args: cli.Exactly("a stack"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			request := &api.SetStackRequest{Name: args[0], Action: api.StackStart}
-			if _, err := client.SetStack(cmd.Context(), connect.NewRequest(request)); err != nil {
+			r, err := client.SetStack(cmd.Context(), connect.NewRequest(request))
+			if err != nil {
 				return err
+			}
+			for _, warning := range r.Msg.Warnings {
+				fmt.Fprintln(cmd.OutOrStdout(), warning)
 			}
 			progress := render.NewProgress(cmd.OutOrStdout(), "text")
 			progress.Place = cli.Place(cmd)

@@ -42,7 +42,7 @@ func (b *Builder) simulate(ctx context.Context, d *Draft) (*api.Plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.Rollouts, p.Tasks, p.Warnings = rollouts, tasks, slices.Concat(p.Warnings, stranded(v, after))
+		p.Rollouts, p.Tasks, p.Warnings = rollouts, tasks, slices.Concat(p.Warnings, stranded(v, after, "release"))
 	}
 	p.Hash = planHash(p)
 	return p, nil

@@ -9,13 +9,14 @@ import (
 	"orch/engine/api"
 	"orch/engine/control"
 	"orch/engine/schedule"
+	"orch/engine/simulate"
 	"orch/engine/state"
 )
 
-// stranded returns a warning for each sleeping service that a release keeps from waking.
-func stranded(before, after state.View) (warnings []string) {
+// stranded returns a warning for each sleeping service that a change, such as a release, keeps from waking.
+func stranded(before, after state.View, change string) (warnings []string) {
 	for id, problem := range control.Stranded(before, after, time.Now()) {
-		warnings = append(warnings, fmt.Sprintf("service %s is asleep, and after this release %s", id, problem))
+		warnings = append(warnings, fmt.Sprintf("service %s is asleep, and after this %s %s", id, change, problem))
 	}
 	slices.Sort(warnings)
 	return warnings
@@ -24,10 +25,7 @@ func stranded(before, after state.View) (warnings []string) {
 // Warnings returns the warnings of a draft that is about to be committed. It only simulates the release if that could
 // take the room of a sleeping service, and for no longer than lookFor: `orch doctor` reports the same afterward.
 func (b *Builder) Warnings(ctx context.Context, d *Draft) []string {
-	takesRoom := func(s *api.ServiceSpec) bool { return schedule.TakesRoom(s.Task) }
-	needsRoom := func(svc *api.Service) bool { return state.IsAsleep(svc) && takesRoom(svc.Spec) }
-	if slices.ContainsFunc(d.Release.Spec.GetServices(), takesRoom) &&
-		slices.ContainsFunc(b.View().AutoscaledServices(), needsRoom) {
+	if mayStrand(b.View(), d.Release.Spec) {
 		ctx, cancel := context.WithTimeout(ctx, lookFor)
 		defer cancel()
 		if p, err := b.simulate(ctx, d); err == nil {
@@ -35,4 +33,24 @@ func (b *Builder) Warnings(ctx context.Context, d *Draft) []string {
 		}
 	}
 	return d.Warnings
+}
+
+// StartWarnings is like Warnings for a stack that is about to be started.
+func (b *Builder) StartWarnings(ctx context.Context, stack string) []string {
+	v := b.View()
+	if st := v.Stack(stack); st.GetStopped() && mayStrand(v, v.Release(stack, st.Release).GetSpec()) {
+		ctx, cancel := context.WithTimeout(ctx, lookFor)
+		defer cancel()
+		if after, err := simulate.Started(ctx, v, stack, b.Strategy, time.Now()); err == nil {
+			return stranded(v, after, "start")
+		}
+	}
+	return nil
+}
+
+// mayStrand reports whether both a stack and some sleeping service reserve anything.
+func mayStrand(v state.View, stack *api.StackSpec) bool {
+	takesRoom := func(s *api.ServiceSpec) bool { return schedule.TakesRoom(s.Task) }
+	needsRoom := func(svc *api.Service) bool { return state.IsAsleep(svc) && takesRoom(svc.Spec) }
+	return slices.ContainsFunc(stack.GetServices(), takesRoom) && slices.ContainsFunc(v.AutoscaledServices(), needsRoom)
 }
