@@ -18,7 +18,7 @@ import (
 
 // isAmbiguous reports whether a task may read a path as one that r has no say over: one outside of r's path, or one of
 // a stricter rule that isn't applied as well. It calls apply for the stricter rules whose path is only spelled in
-// another way. The rules are those of the request's host name; r is nil if none of them takes the path.
+// another way. The rules belong to the request's hostname; r is nil if none of them takes the path.
 func isAmbiguous(r *Rule, exact, wildcard []*Rule, target []byte, apply func(*Rule) bool) bool {
 	// The service of a forward_auth may decide by the path, too.
 	needsPath := r != nil && (r.path != "" || r.ForwardAuth != nil)

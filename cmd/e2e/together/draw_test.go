@@ -111,7 +111,7 @@ var exempt = map[string]string{
 
 var stacks = []string{"shop", "team-app", "team-pr"}
 
-// features are those of testdata/app.star, as patterns.
+// features has a pattern for each feature of testdata/app.star.
 var features = []string{
 	"{db|db|db|}", "{sleeps|}", "{db-sleeps|}", "{backup|}", "{canary|||}", "{migrate|||}", "{snapshot|||}",
 	"{report|||}", "{upgrade|||}", "{pauses|||||}", "{large|||}", "{ssd|||||}", "{bind||||}", "{key||||}",
