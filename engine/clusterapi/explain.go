@@ -13,6 +13,7 @@ import (
 	"orch/engine/control"
 	"orch/engine/control/reconcile"
 	"orch/engine/control/status"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -44,6 +45,11 @@ func (s *Server) Explain(
 	}
 	if out.Advice = out.Status.NextStart.GetAdvice(); out.Advice == "" {
 		out.Advice = control.Advice(v, svc, now)
+	}
+	for _, d := range out.Dependencies {
+		if out.Advice == "" && d.Missing != "" && out.Status.Ready < out.Status.Want {
+			out.Advice = "see `orch explain " + spec.ServiceID(svc.Stack, d.Service) + "`"
+		}
 	}
 	notes := notesOf(v, v.VolumesOf(svc.Stack))
 	if slot != nil {

@@ -65,25 +65,31 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 				"` to move the volume away from " + node
 		}
 	}
-	var best []string
+	for _, mayStopOthers := range []bool{false, true} {
+		if node, steps := t.shortestRepair(r, mayStopOthers); steps != nil {
+			return node, strings.Join(steps, ", then ")
+		}
+	}
+	return "", "repair or add a node that can run it (see `orch node ls`), or change what it needs in its playbook"
+}
+
+// shortestRepair returns the node whose repair has the fewest steps, and those steps or nil.
+func (t *trial) shortestRepair(r schedule.Request, mayStopOthers bool) (node string, best []string) {
 	for _, n := range t.view.Nodes() {
 		if r.IsTied() && n.Id != r.Pin {
 			continue
 		}
-		if steps := t.repair(n, r); len(steps) > 0 && (best == nil || len(steps) < len(best)) {
+		if steps := t.repair(n, r, mayStopOthers); len(steps) > 0 && (best == nil || len(steps) < len(best)) {
 			if node, best = n.Name, steps; len(best) == 1 {
 				break
 			}
 		}
 	}
-	if best == nil {
-		return "", "repair or add a node that can run it (see `orch node ls`), or change what it needs in its playbook"
-	}
-	return node, strings.Join(best, ", then ")
+	return node, best
 }
 
 // repair returns the steps after which the scheduler places a request on a node, or nil if it finds none.
-func (t *trial) repair(n *api.Node, r schedule.Request) (steps []string) {
+func (t *trial) repair(n *api.Node, r schedule.Request, mayStopOthers bool) (steps []string) {
 	c := &repaired{View: t.view, node: proto.CloneOf(n)}
 	if c.node.Status = api.NodeUp; n.Status != api.NodeUp {
 		steps = append(steps, "bring node "+n.Name+" back")
@@ -104,7 +110,10 @@ func (t *trial) repair(n *api.Node, r schedule.Request) (steps []string) {
 		}
 	}
 	r.Pin, r.Loose, r.Tolerant, r.Fallback = n.Id, false, true, ""
-	if c.without = t.rivalsOn(n); t.try(c, r).Node == "" {
+	if mayStopOthers {
+		c.without = t.rivalsOn(n)
+	}
+	if len(steps)+len(c.without) == 0 || t.try(c, r).Node == "" {
 		return nil
 	}
 	for _, id := range slices.Clone(c.without) {
@@ -122,9 +131,9 @@ func (t *trial) rivalsOn(n *api.Node) (ids []string) {
 	tasks := t.view.TasksOn(n.Id)
 	slices.SortStableFunc(tasks, func(a, b *api.Task) int { return a.CreatedAt.AsTime().Compare(b.CreatedAt.AsTime()) })
 	for _, task := range tasks {
-		s := t.view.Service(task.ServiceId).GetSpec()
-		if state.Live(task) && s.GetMode() == api.ModeReplicated && !slices.Contains(ids, task.ServiceId) &&
-			!slices.Contains(t.spared, task.ServiceId) &&
+		svc := t.view.Service(task.ServiceId)
+		if state.Live(task) && svc.GetSpec().GetMode() == api.ModeReplicated && !slices.Contains(ids, svc.Id) &&
+			!slices.Contains(t.spared, svc.Id) && !t.view.IsReleasing(svc) && // its count would wait for its turn
 			schedule.TakesRoom(t.view.Version(task.ServiceId, task.Version).GetTask()) {
 			ids = append(ids, task.ServiceId)
 		}

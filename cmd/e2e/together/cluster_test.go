@@ -38,17 +38,18 @@ type cluster struct {
 	// playbooks has the features with which each stack was deployed last.
 	playbooks map[string][]string
 
-	mu       sync.Mutex
-	watchers map[*watcher]bool
-	caller   request         // whose command is being applied; zero: the leader's
-	before   state.View      // of that command
-	rows     rows            // all that the state holds
-	previews map[string]bool // whether a stack had a ttl when it last existed
-	kept     map[string]bool // the stacks that have had no ttl, or whose data was brought back after their end
-	rewinds  map[string]bool // the stacks whose data an operator has asked to roll back
-	called   map[string]bool // the methods of the API
-	story    []string
-	fault    error // the first one
+	mu         sync.Mutex
+	watchers   map[*watcher]bool
+	caller     request         // whose command is being applied; zero: the leader's
+	before     state.View      // of that command
+	rows       rows            // all that the state holds
+	previews   map[string]bool // whether a stack had a ttl when it last existed
+	disposable map[string]bool // whether the task that last started with a volume was of a preview
+	kept       map[string]bool // the stacks that have had no ttl, or whose data was brought back after their end
+	rewinds    map[string]bool // the stacks whose data an operator has asked to roll back
+	called     map[string]bool // the methods of the API
+	story      []string
+	fault      error // the first one
 }
 
 // The first host is the engine.
@@ -63,7 +64,8 @@ func newCluster() *cluster {
 	c := &cluster{
 		World: simulate.New(), key: seal.Key{}, history: event.NewRing(), playbooks: map[string][]string{},
 		watchers: map[*watcher]bool{}, rows: rows{}, previews: map[string]bool{}, rewinds: map[string]bool{},
-		clients: map[string]clients.Cluster{}, kept: map[string]bool{}, called: map[string]bool{},
+		disposable: map[string]bool{},
+		clients:    map[string]clients.Cluster{}, kept: map[string]bool{}, called: map[string]bool{},
 	}
 	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
 	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.committed, true, true, true
@@ -143,6 +145,12 @@ func (c *cluster) committed(v state.View, deltas []state.Delta) error {
 		}
 		if row, is := d.After.(*api.Volume); is && c.caller.method != "" && v.Stack(row.Stack()) == nil {
 			c.kept[row.Stack()] = true
+		}
+		if t, is := d.After.(*api.Task); is && state.Wanted(t) && state.Ready(t) {
+			stack := v.Service(t.ServiceId).Stack
+			for _, data := range v.TaskData(t) {
+				c.disposable[api.VolumeID(stack, data.Name)] = c.previews[stack]
+			}
 		}
 		c.check(c.rows.apply(d))
 	}

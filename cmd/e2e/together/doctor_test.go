@@ -97,13 +97,7 @@ func relatedStacks(svc *api.Service) (all []string) {
 func (c *cluster) followAdvice(id string) {
 	r, tried, result := rand.New(rand.NewPCG(uint64(c.Now.Unix()), 0)), map[string]int{}, ""
 	for range maxAdvice {
-		text := result + c.diagnosis(id)
-		for _, line := range c.advice(id, text) {
-			if onlyReads.MatchString(line) {
-				output, _ := c.run(line + " &") // some exit with 1 while a service is down
-				text += output
-			}
-		}
+		text := c.read(id, result+c.diagnosis(id), map[string]bool{})
 		lines := slices.DeleteFunc(c.advice(id, text), onlyReads.MatchString)
 		if len(lines) == 0 {
 			break
@@ -116,6 +110,18 @@ func (c *cluster) followAdvice(id string) {
 		}
 	}
 	c.failf("doctor's advice doesn't help: %s still doesn't respond", id)
+}
+
+// read returns a text, followed by the output of the commands that it leads to and that only read.
+func (c *cluster) read(id, text string, seen map[string]bool) string {
+	for _, line := range c.advice(id, text) {
+		if onlyReads.MatchString(line) && !seen[line] {
+			seen[line] = true
+			output, _ := c.run(line + " &") // some exit with 1 while a service is down
+			text += c.read(id, output, seen)
+		}
+	}
+	return text
 }
 
 var (

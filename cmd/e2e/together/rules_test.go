@@ -56,7 +56,8 @@ func (c *cluster) isAsked(row *api.Volume) bool {
 	isRewound := func(row *api.Volume) bool {
 		return !row.InTrash() && state.VolumeSnapshotOf(c.before.Volume(row.Key())) != nil
 	}
-	return c.previews[row.Stack()] && (st == nil || st.Removed) ||
+	isDisposable := c.previews[row.Stack()] || c.disposable[row.Id]
+	return isDisposable && (st == nil || st.Removed) ||
 		c.rewinds[row.Stack()] && slices.ContainsFunc(v.Copies(row.Id), isRewound)
 }
 
