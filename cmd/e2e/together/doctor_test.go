@@ -125,7 +125,7 @@ func (c *cluster) read(id, text string, seen map[string]bool) string {
 }
 
 var (
-	quoted    = regexp.MustCompile("`(orch [^`]+)`|for an operator: (orch [^;\n]+)")
+	quoted    = regexp.MustCompile("`(orch [^`]+)`|for an operator: (orch [a-z/ -]+)")
 	onlyReads = regexp.MustCompile(`^orch (explain|status|ps|doctor|\w+ (ls|watch|inspect|scaling|releases))\b`)
 	// unsimulated matches the commands that need a real host or a file.
 	unsimulated = regexp.MustCompile(
@@ -164,10 +164,10 @@ func (c *cluster) advice(id, text string) (lines []string) {
 	return slices.Compact(lines)
 }
 
-// goodVersion returns the line that deploys a stack with a working image, and nothing that others may have by now.
+// goodVersion returns the line that deploys a stack with a working image, and nothing that may keep it from starting.
 func (c *cluster) goodVersion(stack string) string {
 	kept := slices.DeleteFunc(slices.Clone(c.playbooks[stack]), func(f string) bool {
-		return strings.Contains(f, "=") || slices.Contains([]string{"key", "canary", "needs-shop", "large"}, f)
+		return strings.Contains(f, "=") || slices.Contains([]string{"key", "canary", "needs-shop", "large", "near"}, f)
 	})
 	return "deploy " + stack + " " + strings.Join(kept, " ")
 }

@@ -358,5 +358,6 @@ func (o *Oracle) Erasing(c *simulate.Copy) {
 		}
 	}
 }
+
 // HasLeft reports whether a host was ever removed from the cluster.
 func (o *Oracle) HasLeft(host string) bool { return o.rejoined[host] }
