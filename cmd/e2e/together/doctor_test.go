@@ -167,7 +167,8 @@ func (c *cluster) advice(id, text string) (lines []string) {
 // goodVersion returns the line that deploys a stack with a working image, and nothing that may keep it from starting.
 func (c *cluster) goodVersion(stack string) string {
 	kept := slices.DeleteFunc(slices.Clone(c.playbooks[stack]), func(f string) bool {
-		return strings.Contains(f, "=") || slices.Contains([]string{"key", "canary", "needs-shop", "large", "near"}, f)
+		return strings.Contains(f, "=") ||
+			slices.Contains([]string{"key", "canary", "needs-shop", "large", "near", "ssd"}, f)
 	})
 	return "deploy " + stack + " " + strings.Join(kept, " ")
 }
