@@ -148,7 +148,7 @@ func (c *cluster) advice(id, text string) (lines []string) {
 	for _, m := range downNode.FindAllStringSubmatch(text, -1) {
 		lines = append(lines, "up "+m[1])
 	}
-	if strings.Contains(text, "no space left on device") {
+	if strings.Contains(text, "no space left on device") || strings.Contains(text, "has 0 B free") {
 		for _, host := range hosts {
 			lines = append(lines, "up "+host)
 		}

@@ -58,7 +58,7 @@ func TestEveryRuleHolds(t *testing.T) {
 		})
 		if c.fault != nil {
 			script, c = shrink(t, script, c)
-			t.Fatalf("%s\n\n%v\n\nThe script:\n%s", strings.Join(c.story, "\n"), c.fault, strings.Join(script, "\n"))
+			t.Fatalf("%v\n\nThe script:\n%s\n\n%s", c.fault, strings.Join(script, "\n"), strings.Join(c.story, "\n"))
 		}
 	}
 }
