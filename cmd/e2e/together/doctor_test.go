@@ -47,6 +47,7 @@ func (c *cluster) isServing(id string) bool {
 }
 
 func (c *cluster) responds(id string) bool {
+	c.advance(time.Minute) // the leader reacts to the last line first
 	if !c.isServing(id) {
 		_, _ = c.run("request " + id) // events return no errors
 		c.advance(time.Minute)

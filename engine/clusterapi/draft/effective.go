@@ -48,14 +48,20 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 		}
 	}
 	for _, svc := range v.ServicesOf(st.Name) {
-		if svc.Release > newest.Number && !svc.Removed {
-			addObjects(s, svc.Spec, v.Release(st.Name, svc.Release).GetSpec())
+		from := v.Release(st.Name, svc.Release).GetSpec()
+		switch {
+		case svc.Removed:
+		case svc.Release > newest.Number:
+			addObjects(s, svc.Spec, from)
+		case svc.Release < newest.Number && newest.Outcome != "" && newest.Outcome != api.OutcomeSucceeded:
+			addObjects(s, svc.Spec, from) // no release has succeeded, and the newest may have dropped what it uses
+			addObjects(s, svc.Spec, newest.Spec)
 		}
 	}
 	return s
 }
 
-// addObjects adds to s what a service uses of the spec of a later release, which has changed it but didn't succeed.
+// addObjects puts into s what a service uses of the spec of another release, replacing objects of the same name.
 func addObjects(s *api.StackSpec, svc *api.ServiceSpec, from *api.StackSpec) {
 	for _, name := range svc.Task.GetNetworks() {
 		s.Networks = with(s.Networks, from.GetNetworks(), name)
