@@ -30,7 +30,12 @@ db = service(
     routes = [route("db.%s.test" % name, tls = "off")],
 )
 migrate = job("migrate", image = image, depends_on = _on("db", [ready(db)], []))
-report = job("report", image = image, schedule = "0 3 * * *", mounts = _on("db", [mount(data, "/data", read_only = True)], []))
+report = job(
+    "report",
+    image = image,
+    schedule = "0 3 * * *",
+    mounts = _on("db", [mount(data, "/data", read_only = True)], []),
+)
 web = service(
     "web",
     image = image,
