@@ -203,6 +203,7 @@ func (c *call) service() *Service {
 		Name: c.str("name"), Task: t, Placement: &api.Placement{Constraints: c.strings("constraints")},
 		Labels: c.dict("labels"), Origin: c.origin(),
 	}
+	c.folderCopies(s)
 	if c.declared != nil {
 		c.declared.Name = s.Name
 	}

@@ -9,6 +9,8 @@ import (
 	"orch/engine/spec"
 )
 
+var copiesKind = choice(api.CopiesOne, api.CopiesPerNode)
+
 var volumeFunc = &Func{
 	Name: "volume",
 	Doc: "Storage that outlives tasks.\n" +
@@ -36,13 +38,17 @@ var volumeFunc = &Func{
 			Doc: "Names of Docker volumes that may hold its data from before, such as one that Compose created. If a " +
 				"node has one when this volume is first needed, its tasks wait until you adopt or decline it."},
 		{Name: "backup", Kind: kindOf("backup"), Default: "None", Doc: "How it is backed up: backup()."},
+		{Name: "copies", Kind: copiesKind, Default: "None",
+			Doc: `With "one", all tasks that mount it run on one node and see the same files. With "per_node", each ` +
+				"node has its own copy. None means one copy if several services mount it, and otherwise a copy on " +
+				"each node, with a warning if there are several replicas."},
 	},
 	Example: `data = volume("influx-data")`,
 	build: func(c *call) (starlark.Value, error) {
 		v := &api.VolumeSpec{
 			Name: c.objectName(), Driver: c.str("driver"), Options: c.dict("options"), External: c.bool("external"),
 			OnRemove: c.str("on_remove"), Shared: c.bool("shared"), Owner: c.str("owner"), Origin: c.origin(),
-			Unpinned: !c.bool("pin"), Formerly: c.strings("formerly"),
+			Unpinned: !c.bool("pin"), Formerly: c.strings("formerly"), Copies: c.str("copies"),
 		}
 		if err := spec.CheckFormerly(v); err != nil {
 			c.errorf("formerly", "%v", err)
@@ -129,6 +135,8 @@ var bindFunc = &Func{
 		{Name: "create", Kind: boolKind, Default: "False",
 			Doc: "Create the path as a folder if the node doesn't have it. A folder that has had data is never " +
 				"replaced by an empty one."},
+		{Name: "copies", Kind: copiesKind, Default: "None",
+			Doc: "Whether all tasks use the folder on one node or each node has its own, as with volume()."},
 	},
 	Example: `bind("/var/run/docker.sock", "/var/run/docker.sock", read_only = True)`,
 	build: func(c *call) (starlark.Value, error) {
@@ -141,8 +149,21 @@ var bindFunc = &Func{
 			c.errorf("host_path", "host_path must be absolute, not %q: it is a path on the node that runs the task",
 				m.Source)
 		}
-		return c.made("mount", m.Target, m, nil), nil
+		out := c.made("mount", m.Target, m, nil)
+		if copies := c.str("copies"); copies != "" {
+			out.of = starlark.String(copies) // for its service: it is no part of the task
+		}
+		return out, nil
 	},
+}
+
+// folderCopies gives a service the choices of its bind() mounts.
+func (c *call) folderCopies(s *api.ServiceSpec) {
+	for _, v := range c.valuesOf("mounts") {
+		if copies, ok := v.of.(starlark.String); ok {
+			spec.SetFolderCopies(s, v.spec.(*api.Mount), string(copies))
+		}
+	}
 }
 
 var tmpfsFunc = &Func{

@@ -3157,6 +3157,7 @@ type VolumeStatus struct {
 	Condition     string `protobuf:"bytes,10,opt,name=condition,proto3" json:"condition,omitempty"`
 	Unpinned      bool   `protobuf:"varint,11,opt,name=unpinned,proto3" json:"unpinned,omitempty"` // its stack declares it as the same on every node, so it never has to move
 	Asleep        bool   `protobuf:"varint,12,opt,name=asleep,proto3" json:"asleep,omitempty"`     // one of its slots belongs to a sleeping service
+	Note          string `protobuf:"bytes,14,opt,name=note,proto3" json:"note,omitempty"`          // a warning that its stack hasn't chosen between one copy and a copy for each node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3273,6 +3274,13 @@ func (x *VolumeStatus) GetAsleep() bool {
 		return x.Asleep
 	}
 	return false
+}
+
+func (x *VolumeStatus) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
 }
 
 type RemoveVolumeRequest struct {
@@ -3402,6 +3410,7 @@ type VolumeRequest struct {
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`     // name or id
 	Generation    *uint64                `protobuf:"varint,3,opt,name=generation,proto3,oneof" json:"generation,omitempty"`
 	DryRun        bool                   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only return what would change; not for CancelVolumeOperation
+	Only          bool                   `protobuf:"varint,5,opt,name=only,proto3" json:"only,omitempty"`                   // AdoptVolume: the copy also replaces the ones that other replicas use
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3460,6 +3469,13 @@ func (x *VolumeRequest) GetGeneration() uint64 {
 func (x *VolumeRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *VolumeRequest) GetOnly() bool {
+	if x != nil {
+		return x.Only
 	}
 	return false
 }
@@ -11322,7 +11338,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06silent\x18\x02 \x03(\v2(.orch.v1.ListVolumesResponse.SilentEntryR\x06silent\x1a9\n" +
 	"\vSilentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc1\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd5\x02\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -11336,7 +11352,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\tcondition\x18\n" +
 	" \x01(\tR\tcondition\x12\x1a\n" +
 	"\bunpinned\x18\v \x01(\bR\bunpinned\x12\x16\n" +
-	"\x06asleep\x18\f \x01(\bR\x06asleepB\a\n" +
+	"\x06asleep\x18\f \x01(\bR\x06asleep\x12\x12\n" +
+	"\x04note\x18\x0e \x01(\tR\x04noteB\a\n" +
 	"\x05_size\"A\n" +
 	"\x13RemoveVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -11345,14 +11362,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x120\n" +
 	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x18\n" +
 	"\adeleted\x18\x03 \x03(\tR\adeleted\x12\x1c\n" +
-	"\tforgotten\x18\x04 \x03(\tR\tforgotten\"\x88\x01\n" +
+	"\tforgotten\x18\x04 \x03(\tR\tforgotten\"\x9c\x01\n" +
 	"\rVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12#\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04H\x00R\n" +
 	"generation\x88\x01\x01\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRunB\r\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x12\n" +
+	"\x04only\x18\x05 \x01(\bR\x04onlyB\r\n" +
 	"\v_generation\"j\n" +
 	"\x0eVolumeResponse\x12)\n" +
 	"\avolumes\x18\x01 \x03(\v2\x0f.orch.v1.VolumeR\avolumes\x12-\n" +

@@ -272,7 +272,9 @@ type ServiceSpec struct {
 	// No task starts until the end of the one before it is confirmed, or its node is removed. See also spec.AtMostOne.
 	AtMostOne bool `protobuf:"varint,18,opt,name=at_most_one,json=atMostOne,proto3" json:"at_most_one,omitempty"`
 	// The engine decides the count, which is Service.scale. `replicas` is then only the first one: min, but at least 1.
-	Autoscale     *AutoscaleSpec `protobuf:"bytes,19,opt,name=autoscale,proto3" json:"autoscale,omitempty"`
+	Autoscale *AutoscaleSpec `protobuf:"bytes,19,opt,name=autoscale,proto3" json:"autoscale,omitempty"`
+	// As VolumeSpec.copies for the folders that its task binds, by the mount's target.
+	FolderCopies  map[string]string `protobuf:"bytes,20,rep,name=folder_copies,json=folderCopies,proto3" json:"folder_copies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -436,6 +438,13 @@ func (x *ServiceSpec) GetAtMostOne() bool {
 func (x *ServiceSpec) GetAutoscale() *AutoscaleSpec {
 	if x != nil {
 		return x.Autoscale
+	}
+	return nil
+}
+
+func (x *ServiceSpec) GetFolderCopies() map[string]string {
+	if x != nil {
+		return x.FolderCopies
 	}
 	return nil
 }
@@ -3050,9 +3059,11 @@ type VolumeSpec struct {
 	Owner    string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`                       // UID[:GID] of its directory; empty: the runtime's default
 	Unpinned bool                   `protobuf:"varint,8,opt,name=unpinned,proto3" json:"unpinned,omitempty"`                // it has the same content on every node
 	// Names of Docker volumes that may have its data from before. Only the leader reads them; see Volume.former.
-	Formerly      []string    `protobuf:"bytes,9,rep,name=formerly,proto3" json:"formerly,omitempty"`
-	Backup        *BackupSpec `protobuf:"bytes,10,opt,name=backup,proto3" json:"backup,omitempty"` // unset: it has none. Assignments leave it out.
-	Origin        string      `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	Formerly []string    `protobuf:"bytes,9,rep,name=formerly,proto3" json:"formerly,omitempty"`
+	Backup   *BackupSpec `protobuf:"bytes,10,opt,name=backup,proto3" json:"backup,omitempty"` // unset: it has none. Assignments leave it out.
+	// Empty: services that share it have one copy, and the replicas of a single service have one on each node.
+	Copies        string `protobuf:"bytes,12,opt,name=copies,proto3" json:"copies,omitempty"` // one | per_node
+	Origin        string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3155,6 +3166,13 @@ func (x *VolumeSpec) GetBackup() *BackupSpec {
 		return x.Backup
 	}
 	return nil
+}
+
+func (x *VolumeSpec) GetCopies() string {
+	if x != nil {
+		return x.Copies
+	}
+	return ""
 }
 
 func (x *VolumeSpec) GetOrigin() string {
@@ -4033,7 +4051,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x02on\x18\x03 \x03(\tR\x02on\x12\x16\n" +
 	"\x06format\x18\x04 \x01(\tR\x06format\x12\x1a\n" +
 	"\btemplate\x18\x05 \x01(\tR\btemplate\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x80\a\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x98\b\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x1a\n" +
@@ -4055,8 +4073,12 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\aaliases\x18\x10 \x03(\tB\x04\x88\xb5\x18\bR\aaliases\x120\n" +
 	"\x06alerts\x18\x11 \x03(\v2\x12.orch.v1.AlertSpecB\x04\x88\xb5\x18\tR\x06alerts\x12(\n" +
 	"\vat_most_one\x18\x12 \x01(\bB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\tatMostOne\x12:\n" +
-	"\tautoscale\x18\x13 \x01(\v2\x16.orch.v1.AutoscaleSpecB\x04\x88\xb5\x18\vR\tautoscale\x1a9\n" +
+	"\tautoscale\x18\x13 \x01(\v2\x16.orch.v1.AutoscaleSpecB\x04\x88\xb5\x18\vR\tautoscale\x12U\n" +
+	"\rfolder_copies\x18\x14 \x03(\v2&.orch.v1.ServiceSpec.FolderCopiesEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\ffolderCopies\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
+	"\x11FolderCopiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfc\x02\n" +
 	"\rAutoscaleSpec\x12\x16\n" +
@@ -4381,7 +4403,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xca\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xec\x03\n" +
 	"\n" +
 	"VolumeSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -4394,7 +4416,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\bunpinned\x18\b \x01(\bB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\bunpinned\x12(\n" +
 	"\bformerly\x18\t \x03(\tB\f\x88\xb5\x18\v\x90\xb5\x18\x01\x98\xb5\x18\x01R\bformerly\x121\n" +
 	"\x06backup\x18\n" +
-	" \x01(\v2\x13.orch.v1.BackupSpecB\x04\x88\xb5\x18\vR\x06backup\x12\x16\n" +
+	" \x01(\v2\x13.orch.v1.BackupSpecB\x04\x88\xb5\x18\vR\x06backup\x12 \n" +
+	"\x06copies\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x06copies\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -4484,7 +4507,7 @@ func file_engine_api_spec_proto_rawDescGZIP() []byte {
 	return file_engine_api_spec_proto_rawDescData
 }
 
-var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_engine_api_spec_proto_goTypes = []any{
 	(*StackSpec)(nil),           // 0: orch.v1.StackSpec
 	(*NotifySpec)(nil),          // 1: orch.v1.NotifySpec
@@ -4525,27 +4548,28 @@ var file_engine_api_spec_proto_goTypes = []any{
 	(*FieldChange)(nil),         // 36: orch.v1.FieldChange
 	nil,                         // 37: orch.v1.StackSpec.LabelsEntry
 	nil,                         // 38: orch.v1.ServiceSpec.LabelsEntry
-	nil,                         // 39: orch.v1.RouteSpec.HeadersEntry
-	nil,                         // 40: orch.v1.RouteSpec.RequestHeadersEntry
-	nil,                         // 41: orch.v1.RouteSpec.DigestsEntry
-	nil,                         // 42: orch.v1.RouteSpec.ErrorPagesEntry
-	nil,                         // 43: orch.v1.TaskSpec.EnvEntry
-	nil,                         // 44: orch.v1.TaskSpec.SysctlsEntry
-	nil,                         // 45: orch.v1.TaskSpec.UlimitsEntry
-	nil,                         // 46: orch.v1.TaskSpec.ExtraHostsEntry
-	nil,                         // 47: orch.v1.BuildSpec.ArgsEntry
-	nil,                         // 48: orch.v1.HealthCheck.HttpHeadersEntry
-	nil,                         // 49: orch.v1.Probe.MarginsEntry
-	nil,                         // 50: orch.v1.LogPolicy.OptionsEntry
-	nil,                         // 51: orch.v1.NetworkSpec.LabelsEntry
-	nil,                         // 52: orch.v1.VolumeSpec.OptionsEntry
-	(*durationpb.Duration)(nil), // 53: google.protobuf.Duration
-	(*Compression)(nil),         // 54: orch.v1.Compression
-	(*Sticky)(nil),              // 55: orch.v1.Sticky
-	(*TaskTls)(nil),             // 56: orch.v1.TaskTls
-	(*Cors)(nil),                // 57: orch.v1.Cors
-	(*ForwardAuth)(nil),         // 58: orch.v1.ForwardAuth
-	(*RateLimit)(nil),           // 59: orch.v1.RateLimit
+	nil,                         // 39: orch.v1.ServiceSpec.FolderCopiesEntry
+	nil,                         // 40: orch.v1.RouteSpec.HeadersEntry
+	nil,                         // 41: orch.v1.RouteSpec.RequestHeadersEntry
+	nil,                         // 42: orch.v1.RouteSpec.DigestsEntry
+	nil,                         // 43: orch.v1.RouteSpec.ErrorPagesEntry
+	nil,                         // 44: orch.v1.TaskSpec.EnvEntry
+	nil,                         // 45: orch.v1.TaskSpec.SysctlsEntry
+	nil,                         // 46: orch.v1.TaskSpec.UlimitsEntry
+	nil,                         // 47: orch.v1.TaskSpec.ExtraHostsEntry
+	nil,                         // 48: orch.v1.BuildSpec.ArgsEntry
+	nil,                         // 49: orch.v1.HealthCheck.HttpHeadersEntry
+	nil,                         // 50: orch.v1.Probe.MarginsEntry
+	nil,                         // 51: orch.v1.LogPolicy.OptionsEntry
+	nil,                         // 52: orch.v1.NetworkSpec.LabelsEntry
+	nil,                         // 53: orch.v1.VolumeSpec.OptionsEntry
+	(*durationpb.Duration)(nil), // 54: google.protobuf.Duration
+	(*Compression)(nil),         // 55: orch.v1.Compression
+	(*Sticky)(nil),              // 56: orch.v1.Sticky
+	(*TaskTls)(nil),             // 57: orch.v1.TaskTls
+	(*Cors)(nil),                // 58: orch.v1.Cors
+	(*ForwardAuth)(nil),         // 59: orch.v1.ForwardAuth
+	(*RateLimit)(nil),           // 60: orch.v1.RateLimit
 }
 var file_engine_api_spec_proto_depIdxs = []int32{
 	2,  // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
@@ -4555,7 +4579,7 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	32, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
 	37, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
 	1,  // 6: orch.v1.StackSpec.notify:type_name -> orch.v1.NotifySpec
-	53, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
+	54, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
 	6,  // 8: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
 	12, // 9: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
 	17, // 10: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
@@ -4565,83 +4589,84 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	20, // 14: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
 	38, // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
 	21, // 16: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
-	53, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
+	54, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
 	5,  // 18: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
 	4,  // 19: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
 	3,  // 20: orch.v1.ServiceSpec.autoscale:type_name -> orch.v1.AutoscaleSpec
-	53, // 21: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
-	53, // 22: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
-	53, // 23: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
-	22, // 24: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
-	53, // 25: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
-	53, // 26: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
-	53, // 27: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
-	39, // 28: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
-	40, // 29: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
-	53, // 30: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
-	41, // 31: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
-	54, // 32: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
-	55, // 33: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
-	42, // 34: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
-	56, // 35: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
-	57, // 36: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
-	58, // 37: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
-	59, // 38: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
-	43, // 39: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
-	13, // 40: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
-	14, // 41: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
-	14, // 42: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
-	15, // 43: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
-	15, // 44: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
-	16, // 45: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
-	53, // 46: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
-	53, // 47: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
-	44, // 48: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
-	45, // 49: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
-	23, // 50: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
-	11, // 51: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
-	10, // 52: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
-	46, // 53: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
-	7,  // 54: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
-	9,  // 55: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
-	47, // 56: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
-	8,  // 57: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
-	6,  // 58: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
-	53, // 59: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	53, // 60: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	53, // 61: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	53, // 62: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	48, // 63: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
-	53, // 64: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
-	53, // 65: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
-	53, // 66: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
-	53, // 67: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
-	53, // 68: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	53, // 69: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
-	53, // 70: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	53, // 71: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
-	53, // 72: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
-	53, // 73: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
-	53, // 74: orch.v1.Probe.window:type_name -> google.protobuf.Duration
-	49, // 75: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
-	50, // 76: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
-	51, // 77: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
-	52, // 78: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
-	26, // 79: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
-	53, // 80: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
-	27, // 81: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
-	53, // 82: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
-	53, // 83: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
-	53, // 84: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
-	29, // 85: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	30, // 86: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
-	34, // 87: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	36, // 88: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	89, // [89:89] is the sub-list for method output_type
-	89, // [89:89] is the sub-list for method input_type
-	89, // [89:89] is the sub-list for extension type_name
-	89, // [89:89] is the sub-list for extension extendee
-	0,  // [0:89] is the sub-list for field type_name
+	39, // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
+	54, // 22: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
+	54, // 23: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
+	54, // 24: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
+	22, // 25: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
+	54, // 26: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
+	54, // 27: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
+	54, // 28: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
+	40, // 29: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
+	41, // 30: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
+	54, // 31: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
+	42, // 32: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
+	55, // 33: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
+	56, // 34: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
+	43, // 35: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
+	57, // 36: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
+	58, // 37: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
+	59, // 38: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
+	60, // 39: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
+	44, // 40: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
+	13, // 41: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
+	14, // 42: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
+	14, // 43: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
+	15, // 44: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
+	15, // 45: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
+	16, // 46: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
+	54, // 47: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
+	54, // 48: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
+	45, // 49: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
+	46, // 50: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
+	23, // 51: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
+	11, // 52: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
+	10, // 53: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
+	47, // 54: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
+	7,  // 55: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
+	9,  // 56: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
+	48, // 57: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
+	8,  // 58: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
+	6,  // 59: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
+	54, // 60: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	54, // 61: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	54, // 62: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	54, // 63: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	49, // 64: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
+	54, // 65: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
+	54, // 66: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
+	54, // 67: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
+	54, // 68: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
+	54, // 69: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	54, // 70: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
+	54, // 71: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	54, // 72: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
+	54, // 73: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
+	54, // 74: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
+	54, // 75: orch.v1.Probe.window:type_name -> google.protobuf.Duration
+	50, // 76: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
+	51, // 77: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
+	52, // 78: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
+	53, // 79: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
+	26, // 80: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
+	54, // 81: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
+	27, // 82: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
+	54, // 83: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
+	54, // 84: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
+	54, // 85: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
+	29, // 86: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	30, // 87: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	34, // 88: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	36, // 89: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
+	90, // [90:90] is the sub-list for method output_type
+	90, // [90:90] is the sub-list for method input_type
+	90, // [90:90] is the sub-list for extension type_name
+	90, // [90:90] is the sub-list for extension extendee
+	0,  // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }
@@ -4658,7 +4683,7 @@ func file_engine_api_spec_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_spec_proto_rawDesc), len(file_engine_api_spec_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   53,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -120,6 +120,12 @@ const (
 	OnRemoveDelete = "delete"
 )
 
+// How many copies a volume or a folder has.
+const (
+	CopiesOne     = "one"      // all tasks that mount it run on one node
+	CopiesPerNode = "per_node" // each of their nodes has its own
+)
+
 // Kinds of volumes.
 const (
 	VolumeManaged  = "managed"  // orch creates it, and gives it generations

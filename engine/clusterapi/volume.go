@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
 	"orch/engine/state"
 	"orch/engine/volume"
 )
@@ -76,10 +77,26 @@ func (s *Server) volumes(
 			out.Volumes = append(out.Volumes, rowStatus(v, row, held[heldCopy{row.NodeId, volume.IdentityOf(row)}]))
 		}
 	}
+	addNotes(v, out.Volumes)
 	slices.SortStableFunc(out.Volumes, func(a, b *api.VolumeStatus) int {
 		return cmp.Or(strings.Compare(a.Id, b.Id), strings.Compare(a.Node, b.Node))
 	})
 	return out, nil
+}
+
+// addNotes marks the volumes that need a choice of copies. It reads each stack once.
+func addNotes(v state.View, volumes []*api.VolumeStatus) {
+	notes := map[string]map[string]string{} // by stack
+	for _, x := range volumes {
+		if x.Row == nil || x.Row.InTrash() {
+			continue
+		}
+		stack := x.Row.Stack()
+		if notes[stack] == nil {
+			notes[stack] = draft.CopyNotes(v, stack)
+		}
+		x.Note = notes[stack][x.Row.Name()]
+	}
 }
 
 // heldCopy is a copy of a volume on the node with an id.

@@ -87,6 +87,7 @@ func Validate(s *api.StackSpec) error {
 		v.service(svc)
 	}
 	v.ttl()
+	v.copies()
 	v.backups()
 	v.networks()
 	v.references()

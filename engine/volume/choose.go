@@ -41,13 +41,17 @@ func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*ap
 // folder or an external volume, it also accepts a node that has no row yet, and the agent there checks it.
 func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
 	e := newEdit(v, now)
-	if row, n := putBack(v, r); row != nil {
+	e.only = r.Only
+	if row, n := putBack(v, r); row != nil && !r.Only {
 		if err := checkIdle(row); err != nil {
 			return nil, err
 		}
 		row = e.row(row)
 		e.relocate(row, n)
 		row.Missing, row.Outdated, row.Restored, row.ChosenAt = false, false, false, timestamppb.New(now)
+		if err := e.checkNodes(row); err != nil {
+			return nil, err
+		}
 		return e.change(), nil
 	}
 	row, err := findAdoptable(v, r)
@@ -60,6 +64,9 @@ func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.C
 	if len(e.keys) == 1 && !row.InTrash() && !row.Unowned && !row.Outdated {
 		return nil, refuse(state.InUse, "there is nothing to adopt: the copy of volume %q on node %q is the cluster's "+
 			"own, and no other one is in its way", row.Id, row.NodeName)
+	}
+	if err := e.checkNodes(e.row(row)); err != nil {
+		return nil, err
 	}
 	return e.change(), nil
 }
@@ -168,6 +175,9 @@ func (e *edit) choose(old *api.Volume, by string) error {
 		return checkPresent(e.view, old)
 	}
 	rivals, err := rivalsOf(e.view, old)
+	if e.only {
+		rivals, err = filter(e.view.Copies(old.Id), func(c *api.Volume) bool { return c != old && !c.InTrash() }), nil
+	}
 	if err == nil {
 		err = cmp.Or(checkIdle(append(rivals, old)...), checkFormer(e.view, old))
 	}
@@ -197,7 +207,7 @@ func (e *edit) choose(old *api.Volume, by string) error {
 
 // replace gives the slots of a rival to the chosen copy. The rival goes to the trash, unless slots stay with it.
 func (e *edit) replace(rival, chosen *api.Volume, by string) {
-	row, staying := e.row(chosen), stayingSlots(e.view, rival, chosen)
+	row, staying := e.row(chosen), e.stayingSlots(rival, chosen)
 	taken := slices.DeleteFunc(slices.Clone(rival.Slots), func(id string) bool { return slices.Contains(staying, id) })
 	if len(taken) > 0 {
 		row.PerNode = rival.PerNode && (row.PerNode || len(row.Slots) == 0)
@@ -218,11 +228,15 @@ func (e *edit) replace(rival, chosen *api.Volume, by string) {
 
 // stayingSlots returns the slots of a rival on another node that don't go to the chosen copy: those of global services,
 // and other replicas than the chosen copy has had, if they are declared and their own copy is sound.
-func stayingSlots(v state.View, rival, chosen *api.Volume) (staying []string) {
+func (e *edit) stayingSlots(rival, chosen *api.Volume) (staying []string) {
 	if rival.NodeId == chosen.NodeId {
 		return nil
 	}
-	own, ownCopies := servicesOf(v, chosen), !isInDoubt(v, rival) && !isShared(v, chosen)
+	v, groups := e.view, groupsOf(e.view, chosen)
+	own, ownCopies := servicesOf(v, chosen), !e.only && !isInDoubt(v, rival) && !groups.IsShared(chosen.Name())
+	if len(own) > 0 && groups.IsPerNode(chosen.Name()) {
+		own = servicesOf(v, rival) // other services have their own copies, too
+	}
 	for _, id := range rival.Slots {
 		slot := v.Slot(id)
 		isReplica := ownCopies && state.Declared(slot) && slices.Contains(own, slot.ServiceId)
@@ -304,12 +318,12 @@ func rivalsOf(v state.View, row *api.Volume) ([]*api.Volume, error) {
 	return rivals, nil
 }
 
-// isShared reports whether several services use a row's volume, so that it should have one copy.
+// isShared reports whether a row's volume should have one copy for all of its slots.
 func isShared(v state.View, row *api.Volume) bool { return groupsOf(v, row).IsShared(row.Name()) }
 
 // groupsOf returns who uses which data in the newest release of a row's stack.
 func groupsOf(v state.View, row *api.Volume) *place.Groups {
-	return place.GroupsOf(v.Release(row.Stack(), v.Stack(row.Stack()).GetRelease()).GetSpec())
+	return place.GroupsIn(v, v.Release(row.Stack(), v.Stack(row.Stack()).GetRelease()).GetSpec())
 }
 
 // servicesOf returns the sorted ids of the declared services whose slots a row has, even if those are scaled away.

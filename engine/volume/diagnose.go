@@ -77,8 +77,7 @@ func Diagnose(v state.View, row *api.Volume) Diagnosis {
 	if other := twinOf(v, row); other != nil {
 		return say(api.VolumeSplit,
 			"the services that share volume %[1]q use one copy on node %[2]q and another on %[3]q",
-			"`orch volume adopt %[1]s --node %[2]s` gives this copy to all of them, and puts the others into the trash",
-			other.NodeName)
+			"%[4]s", other.NodeName, splitAdvice(v, row))
 	}
 	return Diagnosis{Condition: api.VolumeOK}
 }

@@ -19,6 +19,7 @@ type edit struct {
 	rows    map[string]*api.Volume // by key, as they are to be; nil: deleted
 	placed  map[copyOn]*api.Volume // rows that the edit brings to a node
 	numbers map[string]uint64      // the last one given to a new row, by id
+	only    bool                   // a chosen copy replaces all others
 }
 
 type copyOn struct{ id, node string }

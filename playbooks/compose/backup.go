@@ -39,7 +39,8 @@ func (im *importer) checkBackupKey(path []string, m map[string]any) {
 func (im *importer) checkBackupTypos(path []string, m map[string]any) {
 	for _, key := range im.sorted(path, m) {
 		lower := strings.ToLower(key)
-		if strings.HasPrefix(lower, "x-orch") && spelling.Nearest(lower, []string{pinKey, backupKey}) == backupKey {
+		known := []string{pinKey, copiesKey, backupKey}
+		if strings.HasPrefix(lower, "x-orch") && spelling.Nearest(lower, known) == backupKey {
 			im.problem(below(path, key), "orch doesn't know the key %q; did you mean %q?", key, backupKey)
 		}
 	}

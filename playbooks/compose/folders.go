@@ -20,7 +20,7 @@ func (im *importer) local(s *service, m mounted) {
 		name := im.volumeOf(d, m.at)
 		im.noteVolume(d, m, name)
 		im.noteChange(m, name)
-		im.addMount(s, m, fn("mount", text(name), m.target))
+		im.addMount(s, m, fn("mount", im.unnamedVolume(name, m), m.target))
 	case kind == asConfigs:
 		im.noteChange(m, "")
 		im.addConfigs(s, m, found)

@@ -141,6 +141,7 @@ func (im *importer) read(v any, path []string) any {
 	case map[string]any:
 		im.checkVerbatimKey(path, v)
 		im.checkPinKey(path, v)
+		im.checkCopiesKey(path, v)
 		im.checkBackupKey(path, v)
 		out := make(map[string]any, len(v))
 		for _, k := range im.sorted(path, v) {

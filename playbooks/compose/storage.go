@@ -15,6 +15,7 @@ func (im *importer) volumes(s *service, at []string, v any) {
 		}
 		m := im.mounted(s, x)
 		m.at, m.pin = below(at, string(number(i))), im.pin(at, x)
+		m.copies = copiesOf(x)
 		for key, v := range im.each(at, x) {
 			switch key {
 			case "type", "source", "target":
@@ -47,6 +48,7 @@ type mounted struct {
 	owner                string // the service that has it in its volumes
 	readOnly, create     bool
 	size, mode, pin      node
+	copies               node
 	at                   []string
 }
 
@@ -135,7 +137,7 @@ func (im *importer) mount(s *service, m mounted) {
 		d := im.storage().anonymous[[2]string{m.owner, m.place.target}]
 		name := im.volumeOf(d, m.at)
 		im.noteChange(m, name)
-		im.addMount(s, m, fn("mount", text(name), m.target))
+		im.addMount(s, m, fn("mount", im.unnamedVolume(name, m), m.target))
 	case m.kind == "volume":
 		im.addMount(s, m, fn("mount", im.volume(m.value), m.target))
 	case m.path != "":
@@ -166,7 +168,7 @@ func (im *importer) hostPath(s *service, m mounted) {
 }
 
 func (im *importer) addBind(s *service, m mounted, source text) {
-	c := fn("bind", source, m.target).with("pin", m.pin)
+	c := fn("bind", source, m.target).with("pin", m.pin).with("copies", m.copies)
 	if m.create && m.pin == nil { // a node that lacks a shared folder must not start with an empty one
 		c.with("create", word("True"))
 	}
@@ -214,6 +216,7 @@ func (im *importer) volume(name string) node {
 		c = fn("volume", as).with("external", word("True"))
 	}
 	c.with("formerly", im.formerly(root, definition)).with("backup", im.backup(root, definition))
+	c.with("copies", copiesOf(definition))
 	if c.with("pin", im.pin(root, definition)); len(c.parts) > 1 {
 		im.declare(o, name, "volume", c)
 	}

@@ -44,7 +44,7 @@ func (im *importer) inherited(s *service, seen map[*service][]mounted) (all []mo
 		mounts := slices.Clone(im.inherited(of, seen))
 		for _, x := range listOf(of.node["volumes"]) {
 			if m := im.mounted(of, x); m.kind != "tmpfs" {
-				m.pin = im.pin(below(of.path, "volumes"), x)
+				m.pin, m.copies = im.pin(below(of.path, "volumes"), x), copiesOf(x)
 				mounts = append(mounts, m)
 			}
 		}

@@ -33,6 +33,9 @@ type Report struct {
 	ForAdmin bool
 	// ClockDoubt is why the engine that has answered doubts its clock. It is no problem, as it follows any long pause.
 	ClockDoubt string
+	// VolumeNotes has a warning for each volume that needs a choice of copies, by id. They don't count as problems,
+	// because separate copies may be intended.
+	VolumeNotes map[string]string
 	// Engines, Nodes and Stacks count what was examined.
 	Engines, Nodes, Stacks int
 	// Sampled is how many nodes check their networks if the cluster is too large for all to do so, or else 0.
@@ -54,6 +57,12 @@ func Examine(ctx context.Context, client clients.Cluster, options Options) (*Rep
 		ForAdmin:  isAdmin(p.info),
 		Inherited: slices.DeleteFunc(p.allowances, func(a *api.Allowance) bool { return len(a.Inherited) == 0 }),
 		Engines:   len(p.info.Engines), Nodes: len(p.nodes), Stacks: len(p.stacks), ClockDoubt: p.info.ClockDoubt,
+	}
+	report.VolumeNotes = map[string]string{}
+	for _, v := range p.volumes {
+		if v.Note != "" {
+			report.VolumeNotes[v.Id] = v.Note
+		}
 	}
 	if !options.SkipNetworks {
 		report.Sampled = len(sample(p.nodes))

@@ -3,6 +3,8 @@ package cluster
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -21,8 +23,8 @@ func clusterDoctor() *cobra.Command {
 backups, images, releases, services, routes and webhooks, and print each problem
 with the next step. Exits with 1 if there are any, which is always the case
 while a service has no ready task, a backup is late, or the cluster can't accept
-changes. Grants that operators inherited in an upgrade are listed as notes,
-which aren't problems.
+changes. Grants that operators inherited in an upgrade, and volumes that need a
+choice of copies, are listed as notes, which aren't problems.
 
 ` + "`orch network check`" + ` shows each connection between nodes, and ` + "`orch route check`" + `
 how clients reach hostnames.`,
@@ -38,6 +40,10 @@ how clients reach hostnames.`,
 			if report.ClockDoubt != "" {
 				fmt.Fprintf(cmd.OutOrStdout(), "Note on the leader: %s.\n    If `date` on its host is right, "+
 					"there is nothing to do.\n", term.Line(report.ClockDoubt))
+			}
+			for _, id := range slices.Sorted(maps.Keys(report.VolumeNotes)) {
+				fmt.Fprintf(cmd.OutOrStdout(), "Note on volume %s: %s.\n", term.Line(id),
+					term.Line(report.VolumeNotes[id]))
 			}
 			printInherited(cmd.OutOrStdout(), report)
 			for _, f := range report.Findings {

@@ -23,6 +23,7 @@ import (
 	"orch/engine/simulate"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/place"
 	"orch/playbooks/eval"
 )
 
@@ -184,6 +185,9 @@ func planFor(
 ) (plan *api.Plan, cluster string, err error) {
 	ctx := cmd.Context()
 	if client == nil {
+		for _, w := range place.GroupsOf(r.Spec).Warnings(nil) {
+			fmt.Fprintln(cmd.ErrOrStderr(), w)
+		}
 		return &api.Plan{
 			Stack: r.Spec.Name, Changes: spec.Changes(nil, r.Spec), Spec: r.Spec, Builds: firstBuilds(r.Spec),
 			Reaches: confine.Reaches(r.Spec),

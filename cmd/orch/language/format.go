@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
+	"orch/engine/volume/place"
 	"orch/internal/atomicfile"
 	"orch/internal/sizelimit"
 	"orch/playbooks/eval"
@@ -76,7 +77,8 @@ func lintCommand() *cobra.Command {
 		Use: "lint PATH...", Short: "Report likely mistakes in playbooks", Args: cli.AtLeastOne("a path"),
 		Long: `Read playbooks without evaluating them and report likely mistakes. Exits with 1
 if there are any. A comment "# lint: ignore RULE" at the end of a line disables
-a rule there.`,
+a rule there. The warning that a volume needs a choice of copies goes to
+standard error, and doesn't change the exit code.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			files, err := eval.Files(args, ".star")
 			if err != nil {
@@ -89,6 +91,9 @@ a rule there.`,
 					return playbookError(err)
 				}
 				all = append(all, diagnostics...)
+				for _, w := range place.GroupsOf(eval.Sketch(path)).Warnings(nil) {
+					fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", w.Origin, w)
+				}
 			}
 			if output == "json" {
 				b, err := json.Marshal(all)

@@ -11,7 +11,8 @@ import (
 
 func volumeAdopt() *cobra.Command {
 	return copyChange{
-		method: clients.Cluster.AdoptVolume,
+		method:  clients.Cluster.AdoptVolume,
+		hasOnly: true,
 		question: func(rows []*api.Volume, describe func(*api.Volume) string) string {
 			replaced := replacedText(rows[1:], describe)
 			if replaced == "" {
@@ -30,7 +31,8 @@ func volumeAdopt() *cobra.Command {
 		Long: `Use a copy that already exists on a node as the volume's data. Tasks wait for
 this if you have created the volume yourself under orch's name for it, such as
 from a backup, or if several copies could be the right one. A copy that it
-replaces goes to the trash.
+replaces goes to the trash. Other replicas keep their own copies, unless you
+pass --only. A choice that would leave a service without a node is refused.
 
 If you have moved a folder or an external volume by hand, --node says where it
 is now. Shows what is adopted and asks for confirmation; without a terminal, it

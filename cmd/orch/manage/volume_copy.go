@@ -28,6 +28,8 @@ type copyChange struct {
 	question func(rows []*api.Volume, describe func(*api.Volume) string) string
 	// result returns what to print about a row that was changed, or "".
 	result func(row *api.Volume) string
+	// hasOnly adds the flag --only.
+	hasOnly bool
 }
 
 // command completes a command that makes the change, after a dry run and a question.
@@ -65,6 +67,9 @@ func (c copyChange) command(cmd *cobra.Command) *cobra.Command {
 	})
 	cmd.Flags().StringVar(&request.Node, "node", "", "the copy on this `node`, if there are several")
 	cmd.Flags().Uint64Var(&generation, "generation", 0, "the copy with this `number`, if a node has several")
+	if c.hasOnly {
+		cmd.Flags().BoolVar(&request.Only, "only", false, "also replace the copies that other replicas use")
+	}
 	cli.YesFlag(cmd, &yes)
 	return cmd
 }

@@ -12,6 +12,8 @@ import (
 	"orch/internal/prose"
 )
 
+const perNodeAdvice = `for a copy on each node, set copies = "per_node" (Compose: x-orch-copies)`
+
 // together refuses a group that can't run on one node.
 func (c *dataCheck) together(g *place.Group) {
 	services, _ := g.Services()
@@ -20,17 +22,25 @@ func (c *dataCheck) together(g *place.Group) {
 		shared = append(shared, describedName(name))
 	}
 	tie := fmt.Sprintf("%s share %s, so they have to run on one node", namesOf(services), prose.List(shared))
+	if len(services) == 1 {
+		tie = "the tasks of " + tie
+	}
 	old := c.formerGroup(g)
-	if rows := c.rowsOfGroup(g); len(rows) > 1 {
+	origin, why := c.misfit(g)
+	if why == "" && c.severalCopies(g, tie) {
+		return
+	}
+	isChosen := slices.ContainsFunc(g.Shared, func(name string) bool { return c.groups.Copies(name) != "" })
+	if rows := c.rowsOfGroup(g); len(rows) > 1 && (why == "" || !isChosen) {
 		c.apart(g, tie, rows, old != nil)
 		return
 	}
-	if origin, why := c.misfit(g); why != "" {
+	if why != "" {
 		was := ""
 		if old != nil {
 			_, was = c.misfit(old)
 		}
-		c.report(was != "", origin, "%s, but %s, or give each a volume of its own; "+
+		c.report(was != "", origin, "%s, but %s, or give each a volume of its own; "+perNodeAdvice+"; "+
 			"if the data is the same on every node, declare it with pin = False (Compose: x-orch-pin: false)", tie, why)
 	}
 }
@@ -80,11 +90,10 @@ func (c *dataCheck) apart(g *place.Group, tie string, rows []*api.Volume, joined
 	origin := g.Members[0].Service.Origin
 	for _, name := range g.Shared {
 		var nodes []string
-		var id string
 		services := map[string]bool{}
 		for _, row := range c.ledger.Rows(c.stack.Name, dataNamed(name)) {
 			if row.Exists && len(row.Slots) > 0 && !row.PerNode {
-				id, nodes = row.Id, append(nodes, c.ledger.NodeName(row))
+				nodes = append(nodes, c.ledger.NodeName(row))
 				for _, slot := range row.Slots {
 					service, _, _ := strings.Cut(slot, ".")
 					services[service] = true
@@ -96,13 +105,13 @@ func (c *dataCheck) apart(g *place.Group, tie string, rows []*api.Volume, joined
 		}
 		if joinedBefore || len(services) > 1 {
 			c.report(true, origin, "%s, but the nodes %s each have a copy of %s, and tasks only see the one on their "+
-				"node; to keep one copy, remove the stack, run `orch volume rm %s --node NODE` for the others, "+
-				"and deploy it again",
-				tie, prose.List(nodes), describedName(name), id)
+				"node; %s; `orch doctor` shows how to keep only one, if they can share a node",
+				tie, prose.List(nodes), describedName(name), perNodeAdvice)
 			return
 		}
 		c.report(false, origin, "%s, but the nodes %s each have a copy of %s: run the new service near the one that "+
-			"has them, or put task.slot into the name", tie, prose.List(nodes), describedName(name))
+			"has them, or put task.slot into the name; %s, or set it to \"one\" to see how to merge them",
+			tie, prose.List(nodes), describedName(name), perNodeAdvice)
 		return
 	}
 	a, b := rows[0], rows[1]

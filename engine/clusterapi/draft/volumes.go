@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -28,7 +27,7 @@ func (d *Draft) checkData(v state.View) error {
 	stack := d.Release.Spec
 	c := &dataCheck{
 		view: v, ledger: place.NewLedger(v), stack: stack,
-		groups: place.GroupsOf(stack), before: place.GroupsOf(running(v, stack.Name)),
+		groups: place.GroupsIn(v, stack), before: place.GroupsIn(v, running(v, stack.Name)),
 	}
 	for _, g := range c.groups.All() {
 		c.together(g)
@@ -39,6 +38,7 @@ func (d *Draft) checkData(v state.View) error {
 			c.besideGlobal(svc)
 		}
 	}
+	c.undecided(d.bundle != nil)
 	c.inMemory()
 	c.secondWriters()
 	c.backups(d.newContent)
@@ -161,9 +161,4 @@ func (c *dataCheck) nodesFor(services ...*api.ServiceSpec) []*api.Node {
 func described(row *api.Volume) string { return describedName(row.Name()) }
 
 // describedName returns the name of a volume, or the path of a folder, for people.
-func describedName(name string) string {
-	if strings.HasPrefix(name, "/") {
-		return "folder " + name
-	}
-	return fmt.Sprintf("volume %q", name)
-}
+func describedName(name string) string { return place.Described(name) }

@@ -8,6 +8,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/simulate"
+	"orch/engine/simulate/simtest"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
@@ -58,7 +59,7 @@ func stackOf(name string, services ...string) *api.StackSpec {
 // clusterOf returns a cluster of the nodes a and b that runs some stacks.
 func clusterOf(t *testing.T, stacks ...*api.StackSpec) *simulate.World {
 	t.Helper()
-	w := simulate.New()
+	w := simtest.New()
 	for _, name := range []string{"a", "b"} {
 		succeed(t, w.NodeUp(&api.Node{Id: name, Name: name, Facts: &api.NodeFacts{
 			CommandSet: state.CommandSet, Runtimes: []*api.RuntimeFacts{{Name: api.RuntimeDocker}},
@@ -112,7 +113,7 @@ func TestCheckData(t *testing.T) {
 		"constraints that no node meets yet": {next: app("db data @c", "web data")},
 		"max_per_node": {next: app("db /srv/x", "web x2 /srv:ro max=1"),
 			refusal: "max_per_node = 1"},
-		"max_per_node near": {next: app("db x2 data max=1", "web x2 data near=db")},
+		"max_per_node near": {next: app("db x2 data max=1", "web x2 data near=db"), warning: `"db" has 2 replicas`},
 		"joins two nodes": {runs: spread, next: app("db data", "web other", "dump data:ro other:ro"),
 			refusal: "on node \"a\" and volume \"other\" on node \"b\": run `orch volume move app/other a` first"},
 		"joins copies": {runs: runs(app("db x2 data")), next: app("db x2 data", "dump data:ro"),

@@ -25,7 +25,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"ServiceSpec": {
 		examined:  "task ports depends_on labels routes alerts aliases",
 		elsewhere: "mode replicas autoscale job update rollback", // CheckLimits; strategies' probes when they connect
-		harmless:  "name placement restart reschedule_after at_most_one",
+		harmless:  "name placement restart reschedule_after at_most_one folder_copies",
 	},
 	"AutoscaleSpec": {
 		elsewhere: "max policy params_json", // CheckLimits; the probes of policies when they connect
@@ -90,7 +90,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"LogPolicy":   {examined: "driver options"},
 	"NetworkSpec": {examined: "name subnet external labels", harmless: "encrypted internal shared"},
 	"VolumeSpec": {
-		examined: "name driver options external formerly", harmless: "on_remove shared owner unpinned backup",
+		examined: "name driver options external formerly", harmless: "on_remove shared owner unpinned backup copies",
 	},
 	// Each volume has its own repository, and the commands run in the stack's own tasks.
 	"BackupSpec": {

@@ -36,7 +36,9 @@ func (l *Ledger) candidates(h *Home, n *need, version string, surge bool) {
 // inherited sets the rows that could be meant by a need of which neither the slot nor its group has data.
 func (l *Ledger) inherited(h *Home, n *need, s *survey) {
 	rows := s.unused
-	mayHoldData := func(row *api.Volume) bool { return HoldsData(row) || l.mayHaveFilled(row) }
+	mayHoldData := func(row *api.Volume) bool {
+		return (HoldsData(row) || l.mayHaveFilled(row)) && (!h.groups.isOfNodes(n.Name) || l.suits(h, row))
+	}
 	if !n.shared {
 		if heirs := only(s.former[h.key], mayHoldData); len(heirs) > 0 {
 			n.firm, n.unused = heirs, true

@@ -13,8 +13,12 @@ import (
 
 // Groups knows which services of a stack use which data. Data that two services use is shared: all slots that use it
 // run on one node. Of other data, each node of the service's slots has a copy. A service that is near another
-// one uses that one's copies, so it doesn't count as a second one. Global services are in no group.
+// one uses that one's copies, so it doesn't count as a second one. Global services are in no group. A stack may
+// override either rule with a choice of copies.
 type Groups struct {
+	stack    *api.StackSpec
+	copies   map[string]string // the stack's choices, by the name of the data
+	apart    map[string]bool   // see separate
 	services map[string]*api.ServiceSpec
 	data     map[string][]spec.Data        // by service
 	users    map[string][]Member           // by the name of the data, see nameFor
@@ -31,15 +35,15 @@ type Member struct {
 	Key     string
 }
 
-// Group is the slots of several services that have to run on one node.
+// Group is the slots that have to run on one node.
 type Group struct {
 	Members []Member // by service, then by key
 	Shared  []string // names of the data that ties them, sorted
 }
 
-// GroupsOf returns the groups of a stack, which may be nil.
-func GroupsOf(stack *api.StackSpec) *Groups {
+func newGroups(stack *api.StackSpec) *Groups {
 	g := &Groups{
+		stack: stack, copies: map[string]string{}, apart: map[string]bool{},
 		services: map[string]*api.ServiceSpec{}, data: map[string][]spec.Data{}, users: map[string][]Member{},
 		global: map[string][]*api.ServiceSpec{}, near: map[Member][]Member{}, of: map[Member]*Group{},
 		mounters: map[string][]*api.ServiceSpec{}, isShared: map[string]bool{},
@@ -47,6 +51,7 @@ func GroupsOf(stack *api.StackSpec) *Groups {
 	folders := spec.FoldersOf(stack)
 	for _, svc := range stack.GetServices() {
 		g.services[svc.Name], g.data[svc.Name] = svc, spec.DataOf(stack, folders, svc.Name, svc.Task)
+		g.noteChoices(svc)
 		for _, d := range g.data[svc.Name] {
 			if svc.Mode == api.ModeGlobal {
 				g.global[d.Name] = append(g.global[d.Name], svc)
@@ -59,10 +64,18 @@ func GroupsOf(stack *api.StackSpec) *Groups {
 			}
 		}
 	}
-	for _, svc := range stack.GetServices() {
+	g.regroup()
+	return g
+}
+
+// regroup starts over with all that follows from which data is shared.
+func (g *Groups) regroup() {
+	clear(g.isShared)
+	clear(g.near)
+	clear(g.of)
+	for _, svc := range g.stack.GetServices() {
 		g.joinAnchors(svc)
 	}
-	return g
 }
 
 // joinAnchors ties the slots that share data to those that they run near, so that the whole group follows.
@@ -117,7 +130,8 @@ func (g *Groups) Data(m Member) []spec.Data {
 	return all
 }
 
-// IsShared reports whether data is used by several services that aren't global, and that choose their nodes themselves.
+// IsShared reports whether data ties all of its slots to one node. Without a choice of copies, it does if it is used by
+// several services that aren't global, and that choose their nodes themselves.
 func (g *Groups) IsShared(name string) bool {
 	is, known := g.isShared[name]
 	if !known {
@@ -127,7 +141,7 @@ func (g *Groups) IsShared(name string) bool {
 				n++
 			}
 		}
-		is = n > 1
+		is = g.copies[name] == api.CopiesOne || n > 1 && !g.IsPerNode(name)
 		g.isShared[name] = is
 	}
 	return is

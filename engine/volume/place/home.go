@@ -94,7 +94,8 @@ func (l *Ledger) stays(h *Home, node string) bool {
 func (l *Ledger) find(h *Home, version string, surge bool) {
 	for _, n := range h.needs {
 		undeclared := !h.groups.uses(h.svc.Name, h.key, n.Name) // the task is of yet another release
-		n.shared = l.isShared(h, n.Name) || l.isStillShared(h, n) || undeclared && len(h.groups.mounters[n.Name]) > 0
+		n.shared = !h.groups.IsPerNode(n.Name) &&
+			(l.isShared(h, n.Name) || l.isStillShared(h, n) || undeclared && len(h.groups.mounters[n.Name]) > 0)
 	}
 	// A task of the previous version joins the group that its slot is about to have, or its data would stay apart.
 	grouping := l.groupsOf(h.svc.Stack, h.svc.Release)

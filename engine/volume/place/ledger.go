@@ -162,7 +162,7 @@ func (l *Ledger) Changed() []string { return slices.Sorted(maps.Keys(l.changed))
 func (l *Ledger) groupsOf(stack string, release uint64) *Groups {
 	s := l.view.Release(stack, release).GetSpec()
 	if l.groups[s] == nil {
-		l.groups[s] = GroupsOf(s)
+		l.groups[s] = GroupsIn(l.view, s)
 	}
 	return l.groups[s]
 }

@@ -70,6 +70,8 @@ func (l *Ledger) Known(g *Groups, stack string, m Member, d spec.Data) (own, oth
 	exists := func(row *api.Volume) bool { return row.Exists || HoldsData(row) }
 	own, others = only(s.own[state.SlotID(spec.ServiceID(stack, m.Service.Name), m.Key)], exists), only(s.used, exists)
 	switch heirs := only(s.former[m.Key], HoldsData); {
+	case g.isOfNodes(d.Name):
+		others = nil
 	case g.IsShared(d.Name) && len(others) > 0:
 	case !g.IsShared(d.Name) && len(heirs) > 0:
 		others = heirs
