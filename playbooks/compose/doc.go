@@ -24,6 +24,8 @@ type Project struct {
 	Places      map[string]Place  // by path, joined with Separator
 	Values      map[string]string // of variables
 	Run         bool              // all values are known: a variable that isn't set is empty
+	// Unset has the variables that aren't set although the source of a mount needs them, if Run is set.
+	Unset map[SourceKey]Substituted
 	// Profiles are those that .env turns on.
 	Profiles []string
 	Home     string // folder of the user, which ~ means
@@ -80,6 +82,7 @@ type Playbook struct {
 	// Variables are those of the project that aren't among Params: their values are in Text or in Secrets.
 	Variables []string
 	Notes     []Note
+	Unset     []UnsetMount
 }
 
 // Places returns the place of each line, as text.

@@ -43,6 +43,7 @@ type importer struct {
 	notes    []Note
 	noted    map[noteKey]int // indexes of notes
 	problems []Note
+	unset    []UnsetMount
 
 	takenPorts map[int]bool // published ones; nil until a port has a range to choose from
 }

@@ -118,6 +118,7 @@ func shortVolume(t text) map[string]any {
 }
 
 func (im *importer) mount(s *service, m mounted) {
+	im.checkSource(s, m)
 	switch {
 	case im.isPerTask(m.source):
 		c := fn("volume", m.source)

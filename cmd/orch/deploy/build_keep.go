@@ -23,21 +23,30 @@ func withKeptParams(ctx context.Context, client clients.Cluster, r *eval.Result)
 	if len(spec.Builds(r.Spec)) == 0 {
 		return r.Spec, nil
 	}
+	kept, _, err := evaluateKept(ctx, client, r)
+	if err != nil {
+		return nil, err
+	}
+	return kept, checkKeptBuilds(r.Spec, kept)
+}
+
+// evaluateKept returns the stack that an engine evaluates for `orch run --keep`, and its parameters as JSON.
+func evaluateKept(ctx context.Context, client clients.Cluster, r *eval.Result) (*api.StackSpec, string, error) {
 	list, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: r.Spec.Name}))
 	if connect.CodeOf(err) == connect.CodeNotFound {
-		return r.Spec, nil
+		return r.Spec, r.ParamsJSON, nil
 	} else if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	params, err := keptParams(list.Msg.Releases, r.ParamsJSON)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	kept, _, err := eval.Sandbox{}.Evaluate(ctx, r.Bundle, params)
 	if err != nil {
-		return nil, cli.Exit(2, err.Error())
+		return nil, "", cli.Exit(2, err.Error())
 	}
-	return kept, checkKeptBuilds(r.Spec, kept)
+	return kept, params, nil
 }
 
 // currentRelease returns the newest release or, if it has ended without success, the newest that succeeded, as package

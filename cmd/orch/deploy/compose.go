@@ -19,9 +19,10 @@ import (
 )
 
 // forCluster returns the result of a playbook for the cluster that it is deployed to, and prints the notes about its
-// Compose projects. Only those depend on the cluster. client is nil if there is none yet.
+// Compose projects. Only those depend on the cluster. client is nil if there is none yet. keep is --keep.
 func forCluster(
 	cmd *cobra.Command, client clients.Cluster, in *language.ParamFlags, path string, r *language.Evaluated,
+	keep bool,
 ) (*language.Evaluated, error) {
 	if len(r.Projects.Files) == 0 {
 		return r, nil
@@ -37,6 +38,15 @@ func forCluster(
 		if r, err = in.EvaluateFor(cmd, path, r, t); err != nil {
 			return nil, err
 		}
+	}
+	stack, params := r.Spec, ""
+	if keep && len(r.Projects.Unset) > 0 {
+		if stack, params, err = evaluateKept(cmd.Context(), client, r.Result); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.Projects.RefuseUnset(cmd, stack, params); err != nil {
+		return nil, err
 	}
 	r.Projects.PrintNotes(cmd)
 	return r, nil

@@ -66,7 +66,7 @@ removed.`,
 			if err != nil {
 				return err
 			}
-			if r, err = forCluster(cmd, client, in, args[0], r); err != nil {
+			if r, err = forCluster(cmd, client, in, args[0], r, false); err != nil {
 				return err
 			}
 			source := build.Commits(cmd.Context(), cmd.ErrOrStderr(), args[0], r.Bundle, r.Spec)

@@ -115,7 +115,7 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	}
 	var builds []*api.BuiltImages
 	if result != nil {
-		result, err = forCluster(cmd, client, &o.ParamFlags, path, result)
+		result, err = forCluster(cmd, client, &o.ParamFlags, path, result, o.keep)
 	}
 	if err == nil && o.plan == "" && o.made == nil { // before the builds, which may take long and write files
 		o.source = build.Commits(ctx, cmd.ErrOrStderr(), path, result.Bundle, result.Spec)

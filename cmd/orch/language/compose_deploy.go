@@ -22,6 +22,7 @@ type Projects struct {
 	FormerName string           // of the stack, if the playbook is itself a Compose file
 	Secrets    []compose.Secret // with absolute paths, and with the shell's values where those win
 	Notes      []string
+	Unset      []compose.UnsetMount
 }
 
 // ProjectFile is the first file of a Compose project.
@@ -41,10 +42,14 @@ func (p *Projects) PrintNotes(cmd *cobra.Command) {
 	for _, n := range p.Notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), n)
 	}
+	for _, u := range p.Unset {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s: `orch deploy` needs %s for this mount, unless the stack already uses %q\n",
+			u.Place, u.Variable, u.Source)
+	}
 }
 
 func (p *Projects) add(f ProjectFile, made *compose.Playbook) {
-	p.Files = append(p.Files, f)
+	p.Files, p.Unset = append(p.Files, f), append(p.Unset, made.Unset...)
 	for _, n := range made.Notes {
 		p.Notes = append(p.Notes, n.String())
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -77,6 +78,7 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 		runes: map[compose.Use]rune{}, substituted: inEnv,
 	}
 	given := values[projectVariable]
+	initial := maps.Clone(values) // loading adds the project's name
 	model, err := load(ctx, index, files, values, s)
 	if s.finish(); err != nil || len(s.problems) > 0 {
 		return nil, s.explain(index, err)
@@ -91,6 +93,11 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 		Places: index.places, Values: values, Uses: s.uses, Substituted: s.substituted, Run: o.Run,
 		Profiles: Profiles(values["COMPOSE_PROFILES"]), Home: home,
 		Open: func(path string) *compose.Found { return open(dir, path) }, ReadEnv: readEnvFile,
+	}
+	if o.Run && len(s.unset) > 0 {
+		if p.Unset, err = unsetSources(ctx, index, files, initial); err != nil {
+			return nil, err
+		}
 	}
 	values[projectVariable] = normalized(p.Name)
 	if index.nameVaries {

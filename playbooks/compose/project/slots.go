@@ -69,6 +69,7 @@ func (s *substitution) casts(own casts, ignored map[tree.Path]bool) casts {
 	}
 	add("configs.*.content", whole)
 	add("volumes.*.driver_opts.*", whole)
+	s.watchSources(all)
 	for path := range ignored {
 		all[path] = func(value string) (any, error) {
 			s.current.ignored = true

@@ -22,10 +22,12 @@ type substitution struct {
 	entries map[string]bool          // as index.entries
 	current *substituted             // the string that a cast may still look at
 	runes   map[compose.Use]rune
+	trace   bool // see unsetSources
 
 	uses        []compose.Use
 	substituted []compose.Substituted
 	problems    []compose.Note
+	unset       []compose.Substituted // in the sources of mounts
 }
 
 // substituted is a string of a Compose file.

@@ -1,0 +1,74 @@
+package compose_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+	"orch/playbooks/compose"
+	"orch/playbooks/compose/project"
+	"orch/playbooks/eval"
+)
+
+func TestUnsetVariablesInSources(t *testing.T) {
+	db := func(mount string) string { return "services: {db: {image: app, volumes: [" + mount + "]}}\n" }
+	volume := func(keys string) string { return db("vol:/d") + "volumes: {vol: {" + keys + "}}" }
+	const extends = "services: {pg: {extends: {file: other.yml, service: db}"
+	for text, want := range map[string]string{
+		db(`"${X}/pg:/d"`):       "compose.yml:1 db /pg",
+		db(`"/srv/$X:/d/:ro"`):   "compose.yml:1 db /srv/",
+		db(`"./data/${X}:/d"`):   "compose.yml:1 db ./data/",
+		db(`"${Y:-${X}}/pg:/d"`): "compose.yml:1 db /pg",
+		db(`"vol${X}:/d"`):       "compose.yml:1 db vol",
+
+		db(`{type: bind, source: "${X}/pg", target: /d}`):               "compose.yml:1 db /pg",
+		db(`{type: volume, source: "${X}", target: /d}`):                "compose.yml:1 db ",
+		volume(`name: "pg${X}"`):                                        "compose.yml:2 db pg",
+		volume(`name: "pg${X}", external: true`):                        "compose.yml:2 db pg",
+		volume(`external: {name: "pg${X}"}`):                            "compose.yml:2 db pg",
+		volume(`driver_opts: {type: none, o: bind, device: "${X}/pg"}`): "compose.yml:2 db /pg",
+
+		"include: [other.yml]": "other.yml:1 db /other",
+		extends + "}}":         "other.yml:1 pg /other",
+		extends + ", network_mode: 'service:vpn'}, vpn: {image: app}}": "other.yml:1 vpn/pg /other",
+
+		extends + ", volumes: [/srv:/d]}}":                 "",
+		db(`"${X:-/srv}/pg:/d", "${X:-}/pg:/e"`):           "",
+		db(`"${EMPTY}/pg:/d", "/srv:/e${X}", "/f${X}"`):    "",
+		db("/srv:/d") + `volumes: {vol: {name: "pg${X}"}}`: "",
+	} {
+		dir := string(newDisk(t))
+		file := filepath.Join(dir, "compose.yml")
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "other.yml"), []byte(db(`"${X}/other:/d"`)), 0o644))
+		read := func(deployed *api.StackSpec, x string) (unset string, stack *api.StackSpec) {
+			o := project.Options{Files: []string{file}, Run: true, Shell: map[string]string{"EMPTY": ""}}
+			if x != "" {
+				o.Shell["X"] = x
+			}
+			p, err := project.Read(t.Context(), o)
+			require.NoError(t, err, text)
+			made, err := compose.Import(p, compose.Options{Deploy: true, Target: compose.Target{Stack: deployed}})
+			require.NoError(t, err, text)
+			for _, u := range made.Unset {
+				require.Equal(t, "X", u.Variable)
+				unset += fmt.Sprintf("%s:%d %s %s", u.Place.File, u.Place.Line, u.Program, u.Source)
+			}
+			r, err := eval.Eval(t.Context(), eval.Options{Bundle: bundle(made)})
+			require.NoError(t, err, text)
+			return unset, r.Spec
+		}
+		got, without := read(nil, "")
+		require.Equal(t, want, got, "a new stack: %s", text)
+		got, _ = read(without, "")
+		require.Empty(t, got, "deployed without the variable: %s", text)
+		got, with := read(nil, "x")
+		require.Empty(t, got, "with the variable: %s", text)
+		got, _ = read(with, "")
+		require.Equal(t, want, got, "deployed with the variable: %s", text)
+	}
+}
