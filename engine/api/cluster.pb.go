@@ -460,6 +460,7 @@ type Plan struct {
 	Reaches       []*Reach               `protobuf:"bytes,16,rep,name=reaches,proto3" json:"reaches,omitempty"`                         // of the services that are new or changed
 	Source        *Source                `protobuf:"bytes,17,opt,name=source,proto3" json:"source,omitempty"`                           // the client fills it in; not part of `hash`
 	BaseSource    *Source                `protobuf:"bytes,18,opt,name=base_source,json=baseSource,proto3" json:"base_source,omitempty"` // what the stack runs now; not part of `hash`
+	Detached      []*DetachedData        `protobuf:"bytes,20,rep,name=detached,proto3" json:"detached,omitempty"`                       // not part of `hash`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,6 +621,175 @@ func (x *Plan) GetBaseSource() *Source {
 	return nil
 }
 
+func (x *Plan) GetDetached() []*DetachedData {
+	if x != nil {
+		return x.Detached
+	}
+	return nil
+}
+
+// DetachedData is data that a service has at a mount, and no longer has there after a release. It stays on its nodes.
+type DetachedData struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"` // name
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`       // in its tasks
+	Copies        []*DetachedCopy        `protobuf:"bytes,3,rep,name=copies,proto3" json:"copies,omitempty"`
+	Replacement   string                 `protobuf:"bytes,4,opt,name=replacement,proto3" json:"replacement,omitempty"`                     // the volume's name or the folder's path that is mounted there instead; empty: none
+	StartsEmpty   bool                   `protobuf:"varint,5,opt,name=starts_empty,json=startsEmpty,proto3" json:"starts_empty,omitempty"` // the cluster knows of no data that takes its place, so the release needs a confirmation
+	Text          string                 `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`                                   // all of the above, for people
+	Advice        string                 `protobuf:"bytes,7,opt,name=advice,proto3" json:"advice,omitempty"`                               // with starts_empty, how to keep using the data
+	Origin        string                 `protobuf:"bytes,8,opt,name=origin,proto3" json:"origin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DetachedData) Reset() {
+	*x = DetachedData{}
+	mi := &file_engine_api_cluster_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DetachedData) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DetachedData) ProtoMessage() {}
+
+func (x *DetachedData) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DetachedData.ProtoReflect.Descriptor instead.
+func (*DetachedData) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DetachedData) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *DetachedData) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *DetachedData) GetCopies() []*DetachedCopy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *DetachedData) GetReplacement() string {
+	if x != nil {
+		return x.Replacement
+	}
+	return ""
+}
+
+func (x *DetachedData) GetStartsEmpty() bool {
+	if x != nil {
+		return x.StartsEmpty
+	}
+	return false
+}
+
+func (x *DetachedData) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *DetachedData) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
+}
+
+func (x *DetachedData) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+// DetachedCopy is a copy of a volume or a folder.
+type DetachedCopy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`            // as in Volume
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`        // name
+	Size          *uint64                `protobuf:"varint,3,opt,name=size,proto3,oneof" json:"size,omitempty"` // bytes on the disk; unset: unknown
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DetachedCopy) Reset() {
+	*x = DetachedCopy{}
+	mi := &file_engine_api_cluster_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DetachedCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DetachedCopy) ProtoMessage() {}
+
+func (x *DetachedCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DetachedCopy.ProtoReflect.Descriptor instead.
+func (*DetachedCopy) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DetachedCopy) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *DetachedCopy) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *DetachedCopy) GetSize() uint64 {
+	if x != nil && x.Size != nil {
+		return *x.Size
+	}
+	return 0
+}
+
 // PlannedBuild is a build of a plan, with the images that the release would run.
 type PlannedBuild struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -634,7 +804,7 @@ type PlannedBuild struct {
 
 func (x *PlannedBuild) Reset() {
 	*x = PlannedBuild{}
-	mi := &file_engine_api_cluster_proto_msgTypes[6]
+	mi := &file_engine_api_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +816,7 @@ func (x *PlannedBuild) String() string {
 func (*PlannedBuild) ProtoMessage() {}
 
 func (x *PlannedBuild) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[6]
+	mi := &file_engine_api_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +829,7 @@ func (x *PlannedBuild) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedBuild.ProtoReflect.Descriptor instead.
 func (*PlannedBuild) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PlannedBuild) GetKey() string {
@@ -714,7 +884,7 @@ type PlannedVolume struct {
 
 func (x *PlannedVolume) Reset() {
 	*x = PlannedVolume{}
-	mi := &file_engine_api_cluster_proto_msgTypes[7]
+	mi := &file_engine_api_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +896,7 @@ func (x *PlannedVolume) String() string {
 func (*PlannedVolume) ProtoMessage() {}
 
 func (x *PlannedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[7]
+	mi := &file_engine_api_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +909,7 @@ func (x *PlannedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedVolume.ProtoReflect.Descriptor instead.
 func (*PlannedVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PlannedVolume) GetId() string {
@@ -814,7 +984,7 @@ type PlannedRollout struct {
 
 func (x *PlannedRollout) Reset() {
 	*x = PlannedRollout{}
-	mi := &file_engine_api_cluster_proto_msgTypes[8]
+	mi := &file_engine_api_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -826,7 +996,7 @@ func (x *PlannedRollout) String() string {
 func (*PlannedRollout) ProtoMessage() {}
 
 func (x *PlannedRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[8]
+	mi := &file_engine_api_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -839,7 +1009,7 @@ func (x *PlannedRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedRollout.ProtoReflect.Descriptor instead.
 func (*PlannedRollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PlannedRollout) GetService() string {
@@ -906,7 +1076,7 @@ type PlannedTask struct {
 
 func (x *PlannedTask) Reset() {
 	*x = PlannedTask{}
-	mi := &file_engine_api_cluster_proto_msgTypes[9]
+	mi := &file_engine_api_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -918,7 +1088,7 @@ func (x *PlannedTask) String() string {
 func (*PlannedTask) ProtoMessage() {}
 
 func (x *PlannedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[9]
+	mi := &file_engine_api_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -931,7 +1101,7 @@ func (x *PlannedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedTask.ProtoReflect.Descriptor instead.
 func (*PlannedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PlannedTask) GetSlot() string {
@@ -986,20 +1156,23 @@ type ApplyRequest struct {
 	Force       bool                   `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`                      // even if a rollout would fail for lack of room
 	Images      []*ResolvedImage       `protobuf:"bytes,7,rep,name=images,proto3" json:"images,omitempty"`                     // from the plan: these tags aren't resolved again
 	// Despite its name, true asks for a confirmation and doesn't give one: if the release would revert operators'
-	// changes, nothing is changed and the response lists them. The name stays for compatibility.
-	Confirm       bool           `protobuf:"varint,8,opt,name=confirm,proto3" json:"confirm,omitempty"`
-	Keep          bool           `protobuf:"varint,9,opt,name=keep,proto3" json:"keep,omitempty"`        // keep the stack's current parameters and replica counts
-	Replace       bool           `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"` // even if the stack was deployed from a file with another name
-	Secrets       []*GivenSecret `protobuf:"bytes,11,rep,name=secrets,proto3" json:"secrets,omitempty"`  // of those with a source; without one, a secret keeps its value
-	Builds        []*BuiltImages `protobuf:"bytes,12,rep,name=builds,proto3" json:"builds,omitempty"`    // one for each build of the playbook
-	Source        *Source        `protobuf:"bytes,13,opt,name=source,proto3" json:"source,omitempty"`    // long texts are truncated
+	// changes, nothing is changed and the response lists them. It implies guard_data. The name stays for compatibility.
+	Confirm bool           `protobuf:"varint,8,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Keep    bool           `protobuf:"varint,9,opt,name=keep,proto3" json:"keep,omitempty"`        // keep the stack's current parameters and replica counts
+	Replace bool           `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"` // even if the stack was deployed from a file with another name
+	Secrets []*GivenSecret `protobuf:"bytes,11,rep,name=secrets,proto3" json:"secrets,omitempty"`  // of those with a source; without one, a secret keeps its value
+	Builds  []*BuiltImages `protobuf:"bytes,12,rep,name=builds,proto3" json:"builds,omitempty"`    // one for each build of the playbook
+	Source  *Source        `protobuf:"bytes,13,opt,name=source,proto3" json:"source,omitempty"`    // long texts are truncated
+	// If a service would start without its data (DetachedData.starts_empty), nothing is changed. A client that only sets
+	// `confirm` also finds the reasons in `reverts`.
+	GuardData     bool `protobuf:"varint,15,opt,name=guard_data,json=guardData,proto3" json:"guard_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[10]
+	mi := &file_engine_api_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1011,7 +1184,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[10]
+	mi := &file_engine_api_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1024,7 +1197,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ApplyRequest) GetBundle() *Bundle {
@@ -1118,6 +1291,13 @@ func (x *ApplyRequest) GetSource() *Source {
 	return nil
 }
 
+func (x *ApplyRequest) GetGuardData() bool {
+	if x != nil {
+		return x.GuardData
+	}
+	return false
+}
+
 type ApplyResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
@@ -1127,7 +1307,7 @@ type ApplyResponse struct {
 	Warnings      []string               `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	Images        []*ResolvedImage       `protobuf:"bytes,6,rep,name=images,proto3" json:"images,omitempty"`
 	Reverts       []string               `protobuf:"bytes,7,rep,name=reverts,proto3" json:"reverts,omitempty"`                       // operators' changes since the playbook was last deployed
-	Unconfirmed   bool                   `protobuf:"varint,8,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`              // nothing was changed, because of `confirm`
+	Unconfirmed   bool                   `protobuf:"varint,8,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`              // nothing was changed, because of `confirm` or `guard_data`
 	SpecHash      string                 `protobuf:"bytes,9,opt,name=spec_hash,json=specHash,proto3" json:"spec_hash,omitempty"`     // of the spec that was, or would be, deployed
 	Repeats       uint64                 `protobuf:"varint,10,opt,name=repeats,proto3" json:"repeats,omitempty"`                     // the release that a rollback deploys again
 	Stopped       bool                   `protobuf:"varint,11,opt,name=stopped,proto3" json:"stopped,omitempty"`                     // the stack stays stopped
@@ -1136,13 +1316,14 @@ type ApplyResponse struct {
 	Snapshots     []*Volume              `protobuf:"bytes,14,rep,name=snapshots,proto3" json:"snapshots,omitempty"`                  // of a rollback: those that it takes the data back to, or could with `data`
 	Source        *Source                `protobuf:"bytes,15,opt,name=source,proto3" json:"source,omitempty"`                        // what the new release records, or would; unset if nothing changes
 	Pace          string                 `protobuf:"bytes,16,opt,name=pace,proto3" json:"pace,omitempty"`                            // of a rollback, as in Release
+	Detached      []*DetachedData        `protobuf:"bytes,18,rep,name=detached,proto3" json:"detached,omitempty"`                    // as in Plan; only Apply measures sizes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[11]
+	mi := &file_engine_api_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1335,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[11]
+	mi := &file_engine_api_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1348,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ApplyResponse) GetStack() string {
@@ -1282,6 +1463,13 @@ func (x *ApplyResponse) GetPace() string {
 	return ""
 }
 
+func (x *ApplyResponse) GetDetached() []*DetachedData {
+	if x != nil {
+		return x.Detached
+	}
+	return nil
+}
+
 // ResolvedImage is an image tag and its digest at the time of a release.
 type ResolvedImage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1296,7 +1484,7 @@ type ResolvedImage struct {
 
 func (x *ResolvedImage) Reset() {
 	*x = ResolvedImage{}
-	mi := &file_engine_api_cluster_proto_msgTypes[12]
+	mi := &file_engine_api_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1496,7 @@ func (x *ResolvedImage) String() string {
 func (*ResolvedImage) ProtoMessage() {}
 
 func (x *ResolvedImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[12]
+	mi := &file_engine_api_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1509,7 @@ func (x *ResolvedImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedImage.ProtoReflect.Descriptor instead.
 func (*ResolvedImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResolvedImage) GetImage() string {
@@ -1369,7 +1557,7 @@ type WatchStackRequest struct {
 
 func (x *WatchStackRequest) Reset() {
 	*x = WatchStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[13]
+	mi := &file_engine_api_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1381,7 +1569,7 @@ func (x *WatchStackRequest) String() string {
 func (*WatchStackRequest) ProtoMessage() {}
 
 func (x *WatchStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[13]
+	mi := &file_engine_api_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1394,7 +1582,7 @@ func (x *WatchStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStackRequest.ProtoReflect.Descriptor instead.
 func (*WatchStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WatchStackRequest) GetStack() string {
@@ -1436,7 +1624,7 @@ type StackStatus struct {
 
 func (x *StackStatus) Reset() {
 	*x = StackStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[14]
+	mi := &file_engine_api_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1448,7 +1636,7 @@ func (x *StackStatus) String() string {
 func (*StackStatus) ProtoMessage() {}
 
 func (x *StackStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[14]
+	mi := &file_engine_api_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1461,7 +1649,7 @@ func (x *StackStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackStatus.ProtoReflect.Descriptor instead.
 func (*StackStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StackStatus) GetStack() string {
@@ -1611,7 +1799,7 @@ type ServiceStatus struct {
 
 func (x *ServiceStatus) Reset() {
 	*x = ServiceStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[15]
+	mi := &file_engine_api_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1811,7 @@ func (x *ServiceStatus) String() string {
 func (*ServiceStatus) ProtoMessage() {}
 
 func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[15]
+	mi := &file_engine_api_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1824,7 @@ func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceStatus.ProtoReflect.Descriptor instead.
 func (*ServiceStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ServiceStatus) GetName() string {
@@ -1854,7 +2042,7 @@ type NextStart struct {
 
 func (x *NextStart) Reset() {
 	*x = NextStart{}
-	mi := &file_engine_api_cluster_proto_msgTypes[16]
+	mi := &file_engine_api_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1866,7 +2054,7 @@ func (x *NextStart) String() string {
 func (*NextStart) ProtoMessage() {}
 
 func (x *NextStart) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[16]
+	mi := &file_engine_api_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1879,7 +2067,7 @@ func (x *NextStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NextStart.ProtoReflect.Descriptor instead.
 func (*NextStart) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NextStart) GetNode() string {
@@ -1911,7 +2099,7 @@ type ListStacksRequest struct {
 
 func (x *ListStacksRequest) Reset() {
 	*x = ListStacksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[17]
+	mi := &file_engine_api_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +2111,7 @@ func (x *ListStacksRequest) String() string {
 func (*ListStacksRequest) ProtoMessage() {}
 
 func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[17]
+	mi := &file_engine_api_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +2124,7 @@ func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksRequest.ProtoReflect.Descriptor instead.
 func (*ListStacksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 type ListStacksResponse struct {
@@ -1948,7 +2136,7 @@ type ListStacksResponse struct {
 
 func (x *ListStacksResponse) Reset() {
 	*x = ListStacksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	mi := &file_engine_api_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2148,7 @@ func (x *ListStacksResponse) String() string {
 func (*ListStacksResponse) ProtoMessage() {}
 
 func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	mi := &file_engine_api_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2161,7 @@ func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksResponse.ProtoReflect.Descriptor instead.
 func (*ListStacksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListStacksResponse) GetStacks() []*StackStatus {
@@ -1992,7 +2180,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[19]
+	mi := &file_engine_api_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2192,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[19]
+	mi := &file_engine_api_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2205,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListReleasesRequest) GetStack() string {
@@ -2036,7 +2224,7 @@ type ListReleasesResponse struct {
 
 func (x *ListReleasesResponse) Reset() {
 	*x = ListReleasesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[20]
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2236,7 @@ func (x *ListReleasesResponse) String() string {
 func (*ListReleasesResponse) ProtoMessage() {}
 
 func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[20]
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2249,7 @@ func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesResponse.ProtoReflect.Descriptor instead.
 func (*ListReleasesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListReleasesResponse) GetReleases() []*Release {
@@ -2084,7 +2272,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[21]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2284,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[21]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2109,7 +2297,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListTasksRequest) GetStack() string {
@@ -2159,7 +2347,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2359,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2372,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2236,7 +2424,7 @@ type TaskSummary struct {
 
 func (x *TaskSummary) Reset() {
 	*x = TaskSummary{}
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2248,7 +2436,7 @@ func (x *TaskSummary) String() string {
 func (*TaskSummary) ProtoMessage() {}
 
 func (x *TaskSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2261,7 +2449,7 @@ func (x *TaskSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSummary.ProtoReflect.Descriptor instead.
 func (*TaskSummary) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TaskSummary) GetId() string {
@@ -2357,7 +2545,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2369,7 +2557,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2382,7 +2570,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListServicesRequest) GetStack() string {
@@ -2401,7 +2589,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2413,7 +2601,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2426,7 +2614,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListServicesResponse) GetStacks() []*StackStatus {
@@ -2444,7 +2632,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2456,7 +2644,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2469,7 +2657,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 type ListNodesResponse struct {
@@ -2483,7 +2671,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2495,7 +2683,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2508,7 +2696,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListNodesResponse) GetNodes() []*Node {
@@ -2543,7 +2731,7 @@ type GetUsageRequest struct {
 
 func (x *GetUsageRequest) Reset() {
 	*x = GetUsageRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2743,7 @@ func (x *GetUsageRequest) String() string {
 func (*GetUsageRequest) ProtoMessage() {}
 
 func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2756,7 @@ func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetUsageRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetUsageRequest) GetStack() string {
@@ -2602,7 +2790,7 @@ type GetUsageResponse struct {
 
 func (x *GetUsageResponse) Reset() {
 	*x = GetUsageResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2614,7 +2802,7 @@ func (x *GetUsageResponse) String() string {
 func (*GetUsageResponse) ProtoMessage() {}
 
 func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2627,7 +2815,7 @@ func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageResponse.ProtoReflect.Descriptor instead.
 func (*GetUsageResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetUsageResponse) GetNodes() map[string]*NodeUsage {
@@ -2652,7 +2840,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2664,7 +2852,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2677,7 +2865,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 type GetMetricsResponse struct {
@@ -2689,7 +2877,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2701,7 +2889,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2714,7 +2902,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetMetricsResponse) GetText() []byte {
@@ -2732,7 +2920,7 @@ type ListNetworksRequest struct {
 
 func (x *ListNetworksRequest) Reset() {
 	*x = ListNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2744,7 +2932,7 @@ func (x *ListNetworksRequest) String() string {
 func (*ListNetworksRequest) ProtoMessage() {}
 
 func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2757,7 +2945,7 @@ func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksRequest.ProtoReflect.Descriptor instead.
 func (*ListNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 type ListNetworksResponse struct {
@@ -2769,7 +2957,7 @@ type ListNetworksResponse struct {
 
 func (x *ListNetworksResponse) Reset() {
 	*x = ListNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2781,7 +2969,7 @@ func (x *ListNetworksResponse) String() string {
 func (*ListNetworksResponse) ProtoMessage() {}
 
 func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2794,7 +2982,7 @@ func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksResponse.ProtoReflect.Descriptor instead.
 func (*ListNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListNetworksResponse) GetNetworks() []*NetworkStatus {
@@ -2816,7 +3004,7 @@ type NetworkStatus struct {
 
 func (x *NetworkStatus) Reset() {
 	*x = NetworkStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +3016,7 @@ func (x *NetworkStatus) String() string {
 func (*NetworkStatus) ProtoMessage() {}
 
 func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +3029,7 @@ func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkStatus.ProtoReflect.Descriptor instead.
 func (*NetworkStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *NetworkStatus) GetNetwork() *Network {
@@ -2877,7 +3065,7 @@ type NetworkMember struct {
 
 func (x *NetworkMember) Reset() {
 	*x = NetworkMember{}
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2889,7 +3077,7 @@ func (x *NetworkMember) String() string {
 func (*NetworkMember) ProtoMessage() {}
 
 func (x *NetworkMember) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2902,7 +3090,7 @@ func (x *NetworkMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkMember.ProtoReflect.Descriptor instead.
 func (*NetworkMember) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *NetworkMember) GetId() string {
@@ -2942,7 +3130,7 @@ type CheckNetworksRequest struct {
 
 func (x *CheckNetworksRequest) Reset() {
 	*x = CheckNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2954,7 +3142,7 @@ func (x *CheckNetworksRequest) String() string {
 func (*CheckNetworksRequest) ProtoMessage() {}
 
 func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2967,7 +3155,7 @@ func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksRequest.ProtoReflect.Descriptor instead.
 func (*CheckNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CheckNetworksRequest) GetFrom() string {
@@ -2986,7 +3174,7 @@ type CheckNetworksResponse struct {
 
 func (x *CheckNetworksResponse) Reset() {
 	*x = CheckNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2998,7 +3186,7 @@ func (x *CheckNetworksResponse) String() string {
 func (*CheckNetworksResponse) ProtoMessage() {}
 
 func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3011,7 +3199,7 @@ func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksResponse.ProtoReflect.Descriptor instead.
 func (*CheckNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CheckNetworksResponse) GetFindings() []*Finding {
@@ -3033,7 +3221,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3045,7 +3233,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3246,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListVolumesRequest) GetStack() string {
@@ -3099,7 +3287,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3111,7 +3299,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3124,7 +3312,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeStatus {
@@ -3164,7 +3352,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3176,7 +3364,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3189,7 +3377,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *VolumeStatus) GetId() string {
@@ -3293,7 +3481,7 @@ type RemoveVolumeRequest struct {
 
 func (x *RemoveVolumeRequest) Reset() {
 	*x = RemoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3305,7 +3493,7 @@ func (x *RemoveVolumeRequest) String() string {
 func (*RemoveVolumeRequest) ProtoMessage() {}
 
 func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3318,7 +3506,7 @@ func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RemoveVolumeRequest) GetVolume() string {
@@ -3347,7 +3535,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3359,7 +3547,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3372,7 +3560,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RemoveVolumeResponse) GetNodes() []string {
@@ -3417,7 +3605,7 @@ type VolumeRequest struct {
 
 func (x *VolumeRequest) Reset() {
 	*x = VolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3617,7 @@ func (x *VolumeRequest) String() string {
 func (*VolumeRequest) ProtoMessage() {}
 
 func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3630,7 @@ func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRequest.ProtoReflect.Descriptor instead.
 func (*VolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *VolumeRequest) GetVolume() string {
@@ -3490,7 +3678,7 @@ type VolumeResponse struct {
 
 func (x *VolumeResponse) Reset() {
 	*x = VolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3502,7 +3690,7 @@ func (x *VolumeResponse) String() string {
 func (*VolumeResponse) ProtoMessage() {}
 
 func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3515,7 +3703,7 @@ func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeResponse.ProtoReflect.Descriptor instead.
 func (*VolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *VolumeResponse) GetVolumes() []*Volume {
@@ -3544,7 +3732,7 @@ type MoveVolumeRequest struct {
 
 func (x *MoveVolumeRequest) Reset() {
 	*x = MoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3556,7 +3744,7 @@ func (x *MoveVolumeRequest) String() string {
 func (*MoveVolumeRequest) ProtoMessage() {}
 
 func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3569,7 +3757,7 @@ func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*MoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *MoveVolumeRequest) GetVolume() string {
@@ -3614,7 +3802,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3626,7 +3814,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3639,7 +3827,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VolumeMove) GetOperation() string {
@@ -3696,7 +3884,7 @@ type RestoreVolumeRequest struct {
 
 func (x *RestoreVolumeRequest) Reset() {
 	*x = RestoreVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3708,7 +3896,7 @@ func (x *RestoreVolumeRequest) String() string {
 func (*RestoreVolumeRequest) ProtoMessage() {}
 
 func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3721,7 +3909,7 @@ func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RestoreVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RestoreVolumeRequest) GetVolume() string {
@@ -3792,7 +3980,7 @@ type VolumeRestore struct {
 
 func (x *VolumeRestore) Reset() {
 	*x = VolumeRestore{}
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3804,7 +3992,7 @@ func (x *VolumeRestore) String() string {
 func (*VolumeRestore) ProtoMessage() {}
 
 func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3817,7 +4005,7 @@ func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRestore.ProtoReflect.Descriptor instead.
 func (*VolumeRestore) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *VolumeRestore) GetMove() *VolumeMove {
@@ -3854,7 +4042,7 @@ type RestoredVolume struct {
 
 func (x *RestoredVolume) Reset() {
 	*x = RestoredVolume{}
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3866,7 +4054,7 @@ func (x *RestoredVolume) String() string {
 func (*RestoredVolume) ProtoMessage() {}
 
 func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3879,7 +4067,7 @@ func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredVolume.ProtoReflect.Descriptor instead.
 func (*RestoredVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RestoredVolume) GetId() string {
@@ -3912,7 +4100,7 @@ type WatchVolumeOperationRequest struct {
 
 func (x *WatchVolumeOperationRequest) Reset() {
 	*x = WatchVolumeOperationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +4112,7 @@ func (x *WatchVolumeOperationRequest) String() string {
 func (*WatchVolumeOperationRequest) ProtoMessage() {}
 
 func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4125,7 @@ func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchVolumeOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchVolumeOperationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WatchVolumeOperationRequest) GetOperation() string {
@@ -3961,7 +4149,7 @@ type VolumeOperationStatus struct {
 
 func (x *VolumeOperationStatus) Reset() {
 	*x = VolumeOperationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3973,7 +4161,7 @@ func (x *VolumeOperationStatus) String() string {
 func (*VolumeOperationStatus) ProtoMessage() {}
 
 func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3986,7 +4174,7 @@ func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperationStatus.ProtoReflect.Descriptor instead.
 func (*VolumeOperationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *VolumeOperationStatus) GetVolumes() []*Volume {
@@ -4033,7 +4221,7 @@ type InspectServiceRequest struct {
 
 func (x *InspectServiceRequest) Reset() {
 	*x = InspectServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4045,7 +4233,7 @@ func (x *InspectServiceRequest) String() string {
 func (*InspectServiceRequest) ProtoMessage() {}
 
 func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4058,7 +4246,7 @@ func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceRequest.ProtoReflect.Descriptor instead.
 func (*InspectServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *InspectServiceRequest) GetService() string {
@@ -4084,7 +4272,7 @@ type InspectServiceResponse struct {
 
 func (x *InspectServiceResponse) Reset() {
 	*x = InspectServiceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4096,7 +4284,7 @@ func (x *InspectServiceResponse) String() string {
 func (*InspectServiceResponse) ProtoMessage() {}
 
 func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4109,7 +4297,7 @@ func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceResponse.ProtoReflect.Descriptor instead.
 func (*InspectServiceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *InspectServiceResponse) GetService() *Service {
@@ -4172,7 +4360,7 @@ type SetStackRequest struct {
 
 func (x *SetStackRequest) Reset() {
 	*x = SetStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4184,7 +4372,7 @@ func (x *SetStackRequest) String() string {
 func (*SetStackRequest) ProtoMessage() {}
 
 func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4197,7 +4385,7 @@ func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackRequest.ProtoReflect.Descriptor instead.
 func (*SetStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SetStackRequest) GetName() string {
@@ -4230,7 +4418,7 @@ type SetStackResponse struct {
 
 func (x *SetStackResponse) Reset() {
 	*x = SetStackResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4242,7 +4430,7 @@ func (x *SetStackResponse) String() string {
 func (*SetStackResponse) ProtoMessage() {}
 
 func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4255,7 +4443,7 @@ func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackResponse.ProtoReflect.Descriptor instead.
 func (*SetStackResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetStackResponse) GetWarnings() []string {
@@ -4280,7 +4468,7 @@ type RollbackStackRequest struct {
 
 func (x *RollbackStackRequest) Reset() {
 	*x = RollbackStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4292,7 +4480,7 @@ func (x *RollbackStackRequest) String() string {
 func (*RollbackStackRequest) ProtoMessage() {}
 
 func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4305,7 +4493,7 @@ func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RollbackStackRequest) GetStack() string {
@@ -4355,7 +4543,7 @@ type ScaleServiceRequest struct {
 
 func (x *ScaleServiceRequest) Reset() {
 	*x = ScaleServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4367,7 +4555,7 @@ func (x *ScaleServiceRequest) String() string {
 func (*ScaleServiceRequest) ProtoMessage() {}
 
 func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4380,7 +4568,7 @@ func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleServiceRequest.ProtoReflect.Descriptor instead.
 func (*ScaleServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ScaleServiceRequest) GetService() string {
@@ -4421,7 +4609,7 @@ type GetScalingRequest struct {
 
 func (x *GetScalingRequest) Reset() {
 	*x = GetScalingRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4433,7 +4621,7 @@ func (x *GetScalingRequest) String() string {
 func (*GetScalingRequest) ProtoMessage() {}
 
 func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4446,7 +4634,7 @@ func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingRequest.ProtoReflect.Descriptor instead.
 func (*GetScalingRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetScalingRequest) GetService() string {
@@ -4480,7 +4668,7 @@ type GetScalingResponse struct {
 
 func (x *GetScalingResponse) Reset() {
 	*x = GetScalingResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4492,7 +4680,7 @@ func (x *GetScalingResponse) String() string {
 func (*GetScalingResponse) ProtoMessage() {}
 
 func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4505,7 +4693,7 @@ func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingResponse.ProtoReflect.Descriptor instead.
 func (*GetScalingResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GetScalingResponse) GetSpec() *AutoscaleSpec {
@@ -4580,7 +4768,7 @@ type RestartServiceRequest struct {
 
 func (x *RestartServiceRequest) Reset() {
 	*x = RestartServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4592,7 +4780,7 @@ func (x *RestartServiceRequest) String() string {
 func (*RestartServiceRequest) ProtoMessage() {}
 
 func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4605,7 +4793,7 @@ func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartServiceRequest.ProtoReflect.Descriptor instead.
 func (*RestartServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RestartServiceRequest) GetService() string {
@@ -4628,7 +4816,7 @@ type RollbackServiceRequest struct {
 
 func (x *RollbackServiceRequest) Reset() {
 	*x = RollbackServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4640,7 +4828,7 @@ func (x *RollbackServiceRequest) String() string {
 func (*RollbackServiceRequest) ProtoMessage() {}
 
 func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4653,7 +4841,7 @@ func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackServiceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RollbackServiceRequest) GetService() string {
@@ -4687,7 +4875,7 @@ type RemoveServiceRequest struct {
 
 func (x *RemoveServiceRequest) Reset() {
 	*x = RemoveServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4699,7 +4887,7 @@ func (x *RemoveServiceRequest) String() string {
 func (*RemoveServiceRequest) ProtoMessage() {}
 
 func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4712,7 +4900,7 @@ func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RemoveServiceRequest) GetService() string {
@@ -4740,7 +4928,7 @@ type SignalRolloutRequest struct {
 
 func (x *SignalRolloutRequest) Reset() {
 	*x = SignalRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4752,7 +4940,7 @@ func (x *SignalRolloutRequest) String() string {
 func (*SignalRolloutRequest) ProtoMessage() {}
 
 func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4765,7 +4953,7 @@ func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutRequest.ProtoReflect.Descriptor instead.
 func (*SignalRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SignalRolloutRequest) GetService() string {
@@ -4798,7 +4986,7 @@ type SignalRolloutResponse struct {
 
 func (x *SignalRolloutResponse) Reset() {
 	*x = SignalRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4810,7 +4998,7 @@ func (x *SignalRolloutResponse) String() string {
 func (*SignalRolloutResponse) ProtoMessage() {}
 
 func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4823,7 +5011,7 @@ func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutResponse.ProtoReflect.Descriptor instead.
 func (*SignalRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SignalRolloutResponse) GetFull() bool {
@@ -4843,7 +5031,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4855,7 +5043,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4868,7 +5056,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListJobsRequest) GetStack() string {
@@ -4894,7 +5082,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4906,7 +5094,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4919,7 +5107,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListJobsResponse) GetJobs() []*JobStatus {
@@ -4945,7 +5133,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4957,7 +5145,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4970,7 +5158,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *JobStatus) GetId() string {
@@ -5032,7 +5220,7 @@ type RunJobRequest struct {
 
 func (x *RunJobRequest) Reset() {
 	*x = RunJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5044,7 +5232,7 @@ func (x *RunJobRequest) String() string {
 func (*RunJobRequest) ProtoMessage() {}
 
 func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5057,7 +5245,7 @@ func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobRequest.ProtoReflect.Descriptor instead.
 func (*RunJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RunJobRequest) GetJob() string {
@@ -5083,7 +5271,7 @@ type RunJobResponse struct {
 
 func (x *RunJobResponse) Reset() {
 	*x = RunJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5095,7 +5283,7 @@ func (x *RunJobResponse) String() string {
 func (*RunJobResponse) ProtoMessage() {}
 
 func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5108,7 +5296,7 @@ func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobResponse.ProtoReflect.Descriptor instead.
 func (*RunJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RunJobResponse) GetNumber() uint64 {
@@ -5127,7 +5315,7 @@ type CancelJobRequest struct {
 
 func (x *CancelJobRequest) Reset() {
 	*x = CancelJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5139,7 +5327,7 @@ func (x *CancelJobRequest) String() string {
 func (*CancelJobRequest) ProtoMessage() {}
 
 func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5152,7 +5340,7 @@ func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobRequest.ProtoReflect.Descriptor instead.
 func (*CancelJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CancelJobRequest) GetJob() string {
@@ -5171,7 +5359,7 @@ type CancelJobResponse struct {
 
 func (x *CancelJobResponse) Reset() {
 	*x = CancelJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5183,7 +5371,7 @@ func (x *CancelJobResponse) String() string {
 func (*CancelJobResponse) ProtoMessage() {}
 
 func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5196,7 +5384,7 @@ func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobResponse.ProtoReflect.Descriptor instead.
 func (*CancelJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CancelJobResponse) GetNumber() uint64 {
@@ -5215,7 +5403,7 @@ type WatchRolloutRequest struct {
 
 func (x *WatchRolloutRequest) Reset() {
 	*x = WatchRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5227,7 +5415,7 @@ func (x *WatchRolloutRequest) String() string {
 func (*WatchRolloutRequest) ProtoMessage() {}
 
 func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5240,7 +5428,7 @@ func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRolloutRequest.ProtoReflect.Descriptor instead.
 func (*WatchRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *WatchRolloutRequest) GetService() string {
@@ -5270,7 +5458,7 @@ type RolloutStatus struct {
 
 func (x *RolloutStatus) Reset() {
 	*x = RolloutStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5282,7 +5470,7 @@ func (x *RolloutStatus) String() string {
 func (*RolloutStatus) ProtoMessage() {}
 
 func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5295,7 +5483,7 @@ func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutStatus.ProtoReflect.Descriptor instead.
 func (*RolloutStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RolloutStatus) GetService() string {
@@ -5393,7 +5581,7 @@ type TrafficSplit struct {
 
 func (x *TrafficSplit) Reset() {
 	*x = TrafficSplit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5405,7 +5593,7 @@ func (x *TrafficSplit) String() string {
 func (*TrafficSplit) ProtoMessage() {}
 
 func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5418,7 +5606,7 @@ func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSplit.ProtoReflect.Descriptor instead.
 func (*TrafficSplit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *TrafficSplit) GetSteered() bool {
@@ -5472,7 +5660,7 @@ type PreviewRolloutRequest struct {
 
 func (x *PreviewRolloutRequest) Reset() {
 	*x = PreviewRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5484,7 +5672,7 @@ func (x *PreviewRolloutRequest) String() string {
 func (*PreviewRolloutRequest) ProtoMessage() {}
 
 func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5497,7 +5685,7 @@ func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PreviewRolloutRequest) GetService() string {
@@ -5526,7 +5714,7 @@ type PreviewRolloutResponse struct {
 
 func (x *PreviewRolloutResponse) Reset() {
 	*x = PreviewRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5538,7 +5726,7 @@ func (x *PreviewRolloutResponse) String() string {
 func (*PreviewRolloutResponse) ProtoMessage() {}
 
 func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5551,7 +5739,7 @@ func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PreviewRolloutResponse) GetRollout() string {
@@ -5613,7 +5801,7 @@ type SlotStatus struct {
 
 func (x *SlotStatus) Reset() {
 	*x = SlotStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5625,7 +5813,7 @@ func (x *SlotStatus) String() string {
 func (*SlotStatus) ProtoMessage() {}
 
 func (x *SlotStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5638,7 +5826,7 @@ func (x *SlotStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotStatus.ProtoReflect.Descriptor instead.
 func (*SlotStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SlotStatus) GetId() string {
@@ -5714,7 +5902,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5726,7 +5914,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5739,7 +5927,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Signal) GetName() string {
@@ -5774,7 +5962,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5786,7 +5974,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5799,7 +5987,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *LogsRequest) GetStack() string {
@@ -5881,7 +6069,7 @@ type SetLogArchiveRequest struct {
 
 func (x *SetLogArchiveRequest) Reset() {
 	*x = SetLogArchiveRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5893,7 +6081,7 @@ func (x *SetLogArchiveRequest) String() string {
 func (*SetLogArchiveRequest) ProtoMessage() {}
 
 func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5906,7 +6094,7 @@ func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveRequest.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SetLogArchiveRequest) GetSize() uint64 {
@@ -5924,7 +6112,7 @@ type SetLogArchiveResponse struct {
 
 func (x *SetLogArchiveResponse) Reset() {
 	*x = SetLogArchiveResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5936,7 +6124,7 @@ func (x *SetLogArchiveResponse) String() string {
 func (*SetLogArchiveResponse) ProtoMessage() {}
 
 func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5949,7 +6137,7 @@ func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveResponse.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 type PreviewLossRequest struct {
@@ -5961,7 +6149,7 @@ type PreviewLossRequest struct {
 
 func (x *PreviewLossRequest) Reset() {
 	*x = PreviewLossRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5973,7 +6161,7 @@ func (x *PreviewLossRequest) String() string {
 func (*PreviewLossRequest) ProtoMessage() {}
 
 func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5986,7 +6174,7 @@ func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossRequest.ProtoReflect.Descriptor instead.
 func (*PreviewLossRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PreviewLossRequest) GetNode() string {
@@ -6007,7 +6195,7 @@ type PreviewLossResponse struct {
 
 func (x *PreviewLossResponse) Reset() {
 	*x = PreviewLossResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6019,7 +6207,7 @@ func (x *PreviewLossResponse) String() string {
 func (*PreviewLossResponse) ProtoMessage() {}
 
 func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6032,7 +6220,7 @@ func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossResponse.ProtoReflect.Descriptor instead.
 func (*PreviewLossResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PreviewLossResponse) GetTasks() []*PlannedTask {
@@ -6065,7 +6253,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6077,7 +6265,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6090,7 +6278,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -6116,7 +6304,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6128,7 +6316,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6141,7 +6329,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Explanation) GetService() string {
@@ -6197,7 +6385,7 @@ type DependencyStatus struct {
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6209,7 +6397,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6222,7 +6410,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -6260,7 +6448,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6272,7 +6460,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6285,7 +6473,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -6334,7 +6522,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6346,7 +6534,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6359,7 +6547,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -6386,7 +6574,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6398,7 +6586,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6411,7 +6599,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -6440,7 +6628,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6452,7 +6640,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6465,7 +6653,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -6505,7 +6693,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6517,7 +6705,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6530,7 +6718,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -6549,7 +6737,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6561,7 +6749,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6574,7 +6762,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -6598,7 +6786,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6610,7 +6798,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6623,7 +6811,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -6676,7 +6864,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6688,7 +6876,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6701,7 +6889,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -6735,7 +6923,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6747,7 +6935,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6760,7 +6948,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -6800,7 +6988,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6812,7 +7000,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6825,7 +7013,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -6930,7 +7118,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6942,7 +7130,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6955,7 +7143,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -6988,7 +7176,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7000,7 +7188,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7013,7 +7201,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -7031,7 +7219,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7043,7 +7231,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7056,7 +7244,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 type ListSecretsResponse struct {
@@ -7068,7 +7256,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7080,7 +7268,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7093,7 +7281,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -7112,7 +7300,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7124,7 +7312,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7137,7 +7325,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -7156,7 +7344,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7168,7 +7356,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7181,7 +7369,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -7200,7 +7388,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7212,7 +7400,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7225,7 +7413,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -7243,7 +7431,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7255,7 +7443,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7268,7 +7456,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 type RotateSecretRequest struct {
@@ -7286,7 +7474,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7298,7 +7486,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7311,7 +7499,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -7360,7 +7548,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7372,7 +7560,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7385,7 +7573,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -7419,7 +7607,7 @@ type StartSecretRotationRequest struct {
 
 func (x *StartSecretRotationRequest) Reset() {
 	*x = StartSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7431,7 +7619,7 @@ func (x *StartSecretRotationRequest) String() string {
 func (*StartSecretRotationRequest) ProtoMessage() {}
 
 func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7444,7 +7632,7 @@ func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *StartSecretRotationRequest) GetName() string {
@@ -7470,7 +7658,7 @@ type StartSecretRotationResponse struct {
 
 func (x *StartSecretRotationResponse) Reset() {
 	*x = StartSecretRotationResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7482,7 +7670,7 @@ func (x *StartSecretRotationResponse) String() string {
 func (*StartSecretRotationResponse) ProtoMessage() {}
 
 func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7495,7 +7683,7 @@ func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationResponse.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *StartSecretRotationResponse) GetRotation() *SecretRotation {
@@ -7514,7 +7702,7 @@ type WatchSecretRotationRequest struct {
 
 func (x *WatchSecretRotationRequest) Reset() {
 	*x = WatchSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7526,7 +7714,7 @@ func (x *WatchSecretRotationRequest) String() string {
 func (*WatchSecretRotationRequest) ProtoMessage() {}
 
 func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7539,7 +7727,7 @@ func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*WatchSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *WatchSecretRotationRequest) GetName() string {
@@ -7559,7 +7747,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7571,7 +7759,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7584,7 +7772,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SecretRotationStatus) GetRotation() *SecretRotation {
@@ -7610,7 +7798,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7622,7 +7810,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7635,7 +7823,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -7656,7 +7844,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7668,7 +7856,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7681,7 +7869,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -7718,7 +7906,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7730,7 +7918,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7743,7 +7931,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -7790,7 +7978,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7802,7 +7990,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7815,7 +8003,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -7836,7 +8024,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7848,7 +8036,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7861,7 +8049,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -7893,7 +8081,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7905,7 +8093,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7918,7 +8106,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 type RebalanceRequest struct {
@@ -7931,7 +8119,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7943,7 +8131,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7956,7 +8144,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -7983,7 +8171,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7995,7 +8183,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8008,7 +8196,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -8039,7 +8227,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8051,7 +8239,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8064,7 +8252,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Move) GetTaskId() string {
@@ -8113,7 +8301,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8125,7 +8313,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8138,7 +8326,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -8173,7 +8361,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8185,7 +8373,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8198,7 +8386,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -8237,7 +8425,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8249,7 +8437,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8262,7 +8450,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -8322,7 +8510,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8334,7 +8522,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8347,7 +8535,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 type RotateCAResponse struct {
@@ -8358,7 +8546,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8370,7 +8558,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8383,7 +8571,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 type AutolockRequest struct {
@@ -8396,7 +8584,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8408,7 +8596,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8421,7 +8609,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -8447,7 +8635,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8459,7 +8647,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8472,7 +8660,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -8490,7 +8678,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8502,7 +8690,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8515,7 +8703,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 type UnlockKeyResponse struct {
@@ -8527,7 +8715,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8539,7 +8727,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8552,7 +8740,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -8575,7 +8763,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8587,7 +8775,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8600,7 +8788,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -8652,7 +8840,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8664,7 +8852,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8677,7 +8865,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -8730,7 +8918,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8742,7 +8930,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8755,7 +8943,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -8773,7 +8961,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8785,7 +8973,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8798,7 +8986,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -8852,7 +9040,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8864,7 +9052,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8877,7 +9065,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -8895,7 +9083,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8907,7 +9095,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8920,7 +9108,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 type RenewOperatorRequest struct {
@@ -8932,7 +9120,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8944,7 +9132,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8957,7 +9145,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -8984,7 +9172,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8996,7 +9184,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9009,7 +9197,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -9085,7 +9273,7 @@ type ChangeAllowanceRequest struct {
 
 func (x *ChangeAllowanceRequest) Reset() {
 	*x = ChangeAllowanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9097,7 +9285,7 @@ func (x *ChangeAllowanceRequest) String() string {
 func (*ChangeAllowanceRequest) ProtoMessage() {}
 
 func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9110,7 +9298,7 @@ func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAllowanceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeAllowanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ChangeAllowanceRequest) GetHolder() string {
@@ -9177,7 +9365,7 @@ type ListAllowancesRequest struct {
 
 func (x *ListAllowancesRequest) Reset() {
 	*x = ListAllowancesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9189,7 +9377,7 @@ func (x *ListAllowancesRequest) String() string {
 func (*ListAllowancesRequest) ProtoMessage() {}
 
 func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9202,7 +9390,7 @@ func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesRequest.ProtoReflect.Descriptor instead.
 func (*ListAllowancesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 type ListAllowancesResponse struct {
@@ -9214,7 +9402,7 @@ type ListAllowancesResponse struct {
 
 func (x *ListAllowancesResponse) Reset() {
 	*x = ListAllowancesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9226,7 +9414,7 @@ func (x *ListAllowancesResponse) String() string {
 func (*ListAllowancesResponse) ProtoMessage() {}
 
 func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9239,7 +9427,7 @@ func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesResponse.ProtoReflect.Descriptor instead.
 func (*ListAllowancesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListAllowancesResponse) GetAllowances() []*Allowance {
@@ -9259,7 +9447,7 @@ type PutCiRuleRequest struct {
 
 func (x *PutCiRuleRequest) Reset() {
 	*x = PutCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9271,7 +9459,7 @@ func (x *PutCiRuleRequest) String() string {
 func (*PutCiRuleRequest) ProtoMessage() {}
 
 func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9284,7 +9472,7 @@ func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*PutCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *PutCiRuleRequest) GetRule() *CiRule {
@@ -9309,7 +9497,7 @@ type ListCiRulesRequest struct {
 
 func (x *ListCiRulesRequest) Reset() {
 	*x = ListCiRulesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9321,7 +9509,7 @@ func (x *ListCiRulesRequest) String() string {
 func (*ListCiRulesRequest) ProtoMessage() {}
 
 func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9334,7 +9522,7 @@ func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListCiRulesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 type ListCiRulesResponse struct {
@@ -9346,7 +9534,7 @@ type ListCiRulesResponse struct {
 
 func (x *ListCiRulesResponse) Reset() {
 	*x = ListCiRulesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9358,7 +9546,7 @@ func (x *ListCiRulesResponse) String() string {
 func (*ListCiRulesResponse) ProtoMessage() {}
 
 func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9371,7 +9559,7 @@ func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListCiRulesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListCiRulesResponse) GetRules() []*CiRule {
@@ -9390,7 +9578,7 @@ type DeleteCiRuleRequest struct {
 
 func (x *DeleteCiRuleRequest) Reset() {
 	*x = DeleteCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9402,7 +9590,7 @@ func (x *DeleteCiRuleRequest) String() string {
 func (*DeleteCiRuleRequest) ProtoMessage() {}
 
 func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9415,7 +9603,7 @@ func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *DeleteCiRuleRequest) GetName() string {
@@ -9433,7 +9621,7 @@ type DeleteCiRuleResponse struct {
 
 func (x *DeleteCiRuleResponse) Reset() {
 	*x = DeleteCiRuleResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9445,7 +9633,7 @@ func (x *DeleteCiRuleResponse) String() string {
 func (*DeleteCiRuleResponse) ProtoMessage() {}
 
 func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9458,7 +9646,7 @@ func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 type ListOperatorsRequest struct {
@@ -9469,7 +9657,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9481,7 +9669,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9494,7 +9682,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 type ListOperatorsResponse struct {
@@ -9506,7 +9694,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9518,7 +9706,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9531,7 +9719,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -9550,7 +9738,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9562,7 +9750,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9575,7 +9763,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -9593,7 +9781,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9605,7 +9793,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9618,7 +9806,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 type BackupRequest struct {
@@ -9629,7 +9817,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9641,7 +9829,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9654,7 +9842,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 type BackupChunk struct {
@@ -9666,7 +9854,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9678,7 +9866,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9691,7 +9879,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -9709,7 +9897,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9721,7 +9909,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9734,7 +9922,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 type ListRoutesResponse struct {
@@ -9746,7 +9934,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9758,7 +9946,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9771,7 +9959,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -9799,7 +9987,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9811,7 +9999,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9824,7 +10012,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -9907,7 +10095,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9919,7 +10107,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9932,7 +10120,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -10007,7 +10195,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10019,7 +10207,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10032,7 +10220,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -10050,7 +10238,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10062,7 +10250,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10075,7 +10263,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 type RenewRouteRequest struct {
@@ -10087,7 +10275,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10099,7 +10287,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10112,7 +10300,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -10130,7 +10318,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10142,7 +10330,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10155,7 +10343,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 type AuditRequest struct {
@@ -10168,7 +10356,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10180,7 +10368,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10193,7 +10381,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -10219,7 +10407,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10231,7 +10419,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10244,7 +10432,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -10269,7 +10457,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10281,7 +10469,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10294,7 +10482,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -10354,7 +10542,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10366,7 +10554,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10379,7 +10567,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 type ListWebhooksRequest struct {
@@ -10390,7 +10578,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10402,7 +10590,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10415,7 +10603,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 type ListWebhooksResponse struct {
@@ -10427,7 +10615,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10439,7 +10627,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10452,7 +10640,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -10471,7 +10659,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10483,7 +10671,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10496,7 +10684,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -10514,7 +10702,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10526,7 +10714,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10539,7 +10727,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 type TestWebhookRequest struct {
@@ -10551,7 +10739,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10563,7 +10751,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10576,7 +10764,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -10594,7 +10782,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10606,7 +10794,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10619,7 +10807,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 type SetMaintenanceRequest struct {
@@ -10634,7 +10822,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10646,7 +10834,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10659,7 +10847,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -10700,7 +10888,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10712,7 +10900,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10725,7 +10913,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -10750,7 +10938,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10762,7 +10950,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10775,7 +10963,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -10789,7 +10977,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10801,7 +10989,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10814,7 +11002,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -10854,7 +11042,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10866,7 +11054,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10879,7 +11067,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -10961,7 +11149,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10973,7 +11161,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10986,7 +11174,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -11005,7 +11193,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11017,7 +11205,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11030,7 +11218,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -11081,7 +11269,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\asecrets\x18\x03 \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
 	"\x06builds\x18\x04 \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\"1\n" +
 	"\fPlanResponse\x12!\n" +
-	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xb0\x05\n" +
+	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xe3\x05\n" +
 	"\x04Plan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12!\n" +
 	"\fbase_release\x18\x02 \x01(\x04R\vbaseRelease\x12\x1b\n" +
@@ -11104,7 +11292,22 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\areaches\x18\x10 \x03(\v2\x0e.orch.v1.ReachR\areaches\x12'\n" +
 	"\x06source\x18\x11 \x01(\v2\x0f.orch.v1.SourceR\x06source\x120\n" +
 	"\vbase_source\x18\x12 \x01(\v2\x0f.orch.v1.SourceR\n" +
-	"baseSource\"\x92\x01\n" +
+	"baseSource\x121\n" +
+	"\bdetached\x18\x14 \x03(\v2\x15.orch.v1.DetachedDataR\bdetached\"\xf4\x01\n" +
+	"\fDetachedData\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12-\n" +
+	"\x06copies\x18\x03 \x03(\v2\x15.orch.v1.DetachedCopyR\x06copies\x12 \n" +
+	"\vreplacement\x18\x04 \x01(\tR\vreplacement\x12!\n" +
+	"\fstarts_empty\x18\x05 \x01(\bR\vstartsEmpty\x12\x12\n" +
+	"\x04text\x18\x06 \x01(\tR\x04text\x12\x16\n" +
+	"\x06advice\x18\a \x01(\tR\x06advice\x12\x16\n" +
+	"\x06origin\x18\b \x01(\tR\x06origin\"T\n" +
+	"\fDetachedCopy\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x17\n" +
+	"\x04size\x18\x03 \x01(\x04H\x00R\x04size\x88\x01\x01B\a\n" +
+	"\x05_size\"\x92\x01\n" +
 	"\fPlannedBuild\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -11135,7 +11338,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\breplaces\x18\x04 \x01(\tR\breplaces\x12\x19\n" +
 	"\bhold_why\x18\x05 \x01(\tR\aholdWhy\x12\x1f\n" +
 	"\vawaits_data\x18\x06 \x01(\bR\n" +
-	"awaitsData\"\xca\x03\n" +
+	"awaitsData\"\xe9\x03\n" +
 	"\fApplyRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
@@ -11151,7 +11354,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	" \x01(\bR\areplace\x12.\n" +
 	"\asecrets\x18\v \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
 	"\x06builds\x18\f \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\x12'\n" +
-	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\"\xb6\x04\n" +
+	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x1d\n" +
+	"\n" +
+	"guard_data\x18\x0f \x01(\bR\tguardData\"\xe9\x04\n" +
 	"\rApplyResponse\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -11170,7 +11375,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"expires_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12-\n" +
 	"\tsnapshots\x18\x0e \x03(\v2\x0f.orch.v1.VolumeR\tsnapshots\x12'\n" +
 	"\x06source\x18\x0f \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x12\n" +
-	"\x04pace\x18\x10 \x01(\tR\x04pace\"\x8d\x01\n" +
+	"\x04pace\x18\x10 \x01(\tR\x04pace\x121\n" +
+	"\bdetached\x18\x12 \x03(\v2\x15.orch.v1.DetachedDataR\bdetached\"\x8d\x01\n" +
 	"\rResolvedImage\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x1a\n" +
 	"\bresolved\x18\x02 \x01(\tR\bresolved\x12\x12\n" +
@@ -12100,7 +12306,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 190)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 192)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
@@ -12108,682 +12314,687 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*PlanRequest)(nil),                 // 3: orch.v1.PlanRequest
 	(*PlanResponse)(nil),                // 4: orch.v1.PlanResponse
 	(*Plan)(nil),                        // 5: orch.v1.Plan
-	(*PlannedBuild)(nil),                // 6: orch.v1.PlannedBuild
-	(*PlannedVolume)(nil),               // 7: orch.v1.PlannedVolume
-	(*PlannedRollout)(nil),              // 8: orch.v1.PlannedRollout
-	(*PlannedTask)(nil),                 // 9: orch.v1.PlannedTask
-	(*ApplyRequest)(nil),                // 10: orch.v1.ApplyRequest
-	(*ApplyResponse)(nil),               // 11: orch.v1.ApplyResponse
-	(*ResolvedImage)(nil),               // 12: orch.v1.ResolvedImage
-	(*WatchStackRequest)(nil),           // 13: orch.v1.WatchStackRequest
-	(*StackStatus)(nil),                 // 14: orch.v1.StackStatus
-	(*ServiceStatus)(nil),               // 15: orch.v1.ServiceStatus
-	(*NextStart)(nil),                   // 16: orch.v1.NextStart
-	(*ListStacksRequest)(nil),           // 17: orch.v1.ListStacksRequest
-	(*ListStacksResponse)(nil),          // 18: orch.v1.ListStacksResponse
-	(*ListReleasesRequest)(nil),         // 19: orch.v1.ListReleasesRequest
-	(*ListReleasesResponse)(nil),        // 20: orch.v1.ListReleasesResponse
-	(*ListTasksRequest)(nil),            // 21: orch.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),           // 22: orch.v1.ListTasksResponse
-	(*TaskSummary)(nil),                 // 23: orch.v1.TaskSummary
-	(*ListServicesRequest)(nil),         // 24: orch.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),        // 25: orch.v1.ListServicesResponse
-	(*ListNodesRequest)(nil),            // 26: orch.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),           // 27: orch.v1.ListNodesResponse
-	(*GetUsageRequest)(nil),             // 28: orch.v1.GetUsageRequest
-	(*GetUsageResponse)(nil),            // 29: orch.v1.GetUsageResponse
-	(*GetMetricsRequest)(nil),           // 30: orch.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),          // 31: orch.v1.GetMetricsResponse
-	(*ListNetworksRequest)(nil),         // 32: orch.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),        // 33: orch.v1.ListNetworksResponse
-	(*NetworkStatus)(nil),               // 34: orch.v1.NetworkStatus
-	(*NetworkMember)(nil),               // 35: orch.v1.NetworkMember
-	(*CheckNetworksRequest)(nil),        // 36: orch.v1.CheckNetworksRequest
-	(*CheckNetworksResponse)(nil),       // 37: orch.v1.CheckNetworksResponse
-	(*ListVolumesRequest)(nil),          // 38: orch.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),         // 39: orch.v1.ListVolumesResponse
-	(*VolumeStatus)(nil),                // 40: orch.v1.VolumeStatus
-	(*RemoveVolumeRequest)(nil),         // 41: orch.v1.RemoveVolumeRequest
-	(*RemoveVolumeResponse)(nil),        // 42: orch.v1.RemoveVolumeResponse
-	(*VolumeRequest)(nil),               // 43: orch.v1.VolumeRequest
-	(*VolumeResponse)(nil),              // 44: orch.v1.VolumeResponse
-	(*MoveVolumeRequest)(nil),           // 45: orch.v1.MoveVolumeRequest
-	(*VolumeMove)(nil),                  // 46: orch.v1.VolumeMove
-	(*RestoreVolumeRequest)(nil),        // 47: orch.v1.RestoreVolumeRequest
-	(*VolumeRestore)(nil),               // 48: orch.v1.VolumeRestore
-	(*RestoredVolume)(nil),              // 49: orch.v1.RestoredVolume
-	(*WatchVolumeOperationRequest)(nil), // 50: orch.v1.WatchVolumeOperationRequest
-	(*VolumeOperationStatus)(nil),       // 51: orch.v1.VolumeOperationStatus
-	(*InspectServiceRequest)(nil),       // 52: orch.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),      // 53: orch.v1.InspectServiceResponse
-	(*SetStackRequest)(nil),             // 54: orch.v1.SetStackRequest
-	(*SetStackResponse)(nil),            // 55: orch.v1.SetStackResponse
-	(*RollbackStackRequest)(nil),        // 56: orch.v1.RollbackStackRequest
-	(*ScaleServiceRequest)(nil),         // 57: orch.v1.ScaleServiceRequest
-	(*GetScalingRequest)(nil),           // 58: orch.v1.GetScalingRequest
-	(*GetScalingResponse)(nil),          // 59: orch.v1.GetScalingResponse
-	(*RestartServiceRequest)(nil),       // 60: orch.v1.RestartServiceRequest
-	(*RollbackServiceRequest)(nil),      // 61: orch.v1.RollbackServiceRequest
-	(*RemoveServiceRequest)(nil),        // 62: orch.v1.RemoveServiceRequest
-	(*SignalRolloutRequest)(nil),        // 63: orch.v1.SignalRolloutRequest
-	(*SignalRolloutResponse)(nil),       // 64: orch.v1.SignalRolloutResponse
-	(*ListJobsRequest)(nil),             // 65: orch.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),            // 66: orch.v1.ListJobsResponse
-	(*JobStatus)(nil),                   // 67: orch.v1.JobStatus
-	(*RunJobRequest)(nil),               // 68: orch.v1.RunJobRequest
-	(*RunJobResponse)(nil),              // 69: orch.v1.RunJobResponse
-	(*CancelJobRequest)(nil),            // 70: orch.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),           // 71: orch.v1.CancelJobResponse
-	(*WatchRolloutRequest)(nil),         // 72: orch.v1.WatchRolloutRequest
-	(*RolloutStatus)(nil),               // 73: orch.v1.RolloutStatus
-	(*TrafficSplit)(nil),                // 74: orch.v1.TrafficSplit
-	(*PreviewRolloutRequest)(nil),       // 75: orch.v1.PreviewRolloutRequest
-	(*PreviewRolloutResponse)(nil),      // 76: orch.v1.PreviewRolloutResponse
-	(*SlotStatus)(nil),                  // 77: orch.v1.SlotStatus
-	(*Signal)(nil),                      // 78: orch.v1.Signal
-	(*LogsRequest)(nil),                 // 79: orch.v1.LogsRequest
-	(*SetLogArchiveRequest)(nil),        // 80: orch.v1.SetLogArchiveRequest
-	(*SetLogArchiveResponse)(nil),       // 81: orch.v1.SetLogArchiveResponse
-	(*PreviewLossRequest)(nil),          // 82: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),         // 83: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),              // 84: orch.v1.ExplainRequest
-	(*Explanation)(nil),                 // 85: orch.v1.Explanation
-	(*DependencyStatus)(nil),            // 86: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),             // 87: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                     // 88: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),          // 89: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),         // 90: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),          // 91: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),         // 92: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                // 93: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),        // 94: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),               // 95: orch.v1.EventsRequest
-	(*Event)(nil),                       // 96: orch.v1.Event
-	(*PutSecretRequest)(nil),            // 97: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),           // 98: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),          // 99: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),         // 100: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),         // 101: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),        // 102: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),         // 103: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),        // 104: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),         // 105: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),        // 106: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),  // 107: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil), // 108: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),  // 109: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),        // 110: orch.v1.SecretRotationStatus
-	(*InspectNodeRequest)(nil),          // 111: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),         // 112: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),           // 113: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),          // 114: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),           // 115: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),          // 116: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),            // 117: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 118: orch.v1.RebalanceResponse
-	(*Move)(nil),                        // 119: orch.v1.Move
-	(*CreateTokenRequest)(nil),          // 120: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),         // 121: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                // 122: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),             // 123: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),            // 124: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),             // 125: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),            // 126: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),            // 127: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),           // 128: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),          // 129: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                // 130: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),             // 131: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                   // 132: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),             // 133: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),            // 134: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),        // 135: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),         // 136: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),      // 137: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),       // 138: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),      // 139: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),            // 140: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),          // 141: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),         // 142: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),         // 143: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),        // 144: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),        // 145: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),       // 146: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),       // 147: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),      // 148: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),               // 149: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                 // 150: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),           // 151: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),          // 152: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                 // 153: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),           // 154: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),           // 155: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),          // 156: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),           // 157: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),          // 158: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                // 159: orch.v1.AuditRequest
-	(*AuditResponse)(nil),               // 160: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),           // 161: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),          // 162: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),         // 163: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),        // 164: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),        // 165: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),       // 166: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),          // 167: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),         // 168: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),       // 169: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),      // 170: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),     // 171: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),         // 172: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),     // 173: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),      // 174: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),     // 175: orch.v1.CreateLoginLinkResponse
-	nil,                                 // 176: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                 // 177: orch.v1.ServiceStatus.ConflictsEntry
-	nil,                                 // 178: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                 // 179: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 180: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 181: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 182: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 183: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 184: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 185: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 186: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 187: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 188: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 189: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 190: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 191: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 192: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 193: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 194: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                 // 195: orch.v1.BuiltImages
-	(*Change)(nil),                      // 196: orch.v1.Change
-	(*StackSpec)(nil),                   // 197: orch.v1.StackSpec
-	(*Reach)(nil),                       // 198: orch.v1.Reach
-	(*Source)(nil),                      // 199: orch.v1.Source
-	(*Image)(nil),                       // 200: orch.v1.Image
-	(*Op)(nil),                          // 201: orch.v1.Op
-	(*Volume)(nil),                      // 202: orch.v1.Volume
-	(*Rollout)(nil),                     // 203: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 204: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 205: orch.v1.AutoscaleSpec
-	(*Release)(nil),                     // 206: orch.v1.Release
-	(*Task)(nil),                        // 207: orch.v1.Task
-	(*SidecarStatus)(nil),               // 208: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 209: orch.v1.Node
-	(*Network)(nil),                     // 210: orch.v1.Network
-	(*Finding)(nil),                     // 211: orch.v1.Finding
-	(*Backup)(nil),                      // 212: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 213: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 214: orch.v1.BackupWork
-	(*Service)(nil),                     // 215: orch.v1.Service
-	(*Slot)(nil),                        // 216: orch.v1.Slot
-	(*Scale)(nil),                       // 217: orch.v1.Scale
-	(*Load)(nil),                        // 218: orch.v1.Load
-	(*LoadHistory)(nil),                 // 219: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 220: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 221: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 222: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 223: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 224: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 225: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 226: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 227: orch.v1.SecretRotation
-	(*Phrase)(nil),                      // 228: orch.v1.Phrase
-	(*Peer)(nil),                        // 229: orch.v1.Peer
-	(*LoginSettings)(nil),               // 230: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 231: orch.v1.Allowance
-	(*CiRule)(nil),                      // 232: orch.v1.CiRule
-	(*Operator)(nil),                    // 233: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 234: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 235: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 236: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 237: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 238: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 239: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 240: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 241: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 242: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 243: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 244: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 245: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 246: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 247: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 248: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 249: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 250: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 251: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 252: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 253: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 254: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 255: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 256: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 257: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 258: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 259: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 260: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 261: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 262: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 263: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 264: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 265: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 266: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 267: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 268: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 269: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 270: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 271: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 272: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 273: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 274: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 275: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 276: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 277: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 278: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 279: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 280: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 281: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 282: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 283: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 284: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 285: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 286: orch.v1.Membership
+	(*DetachedData)(nil),                // 6: orch.v1.DetachedData
+	(*DetachedCopy)(nil),                // 7: orch.v1.DetachedCopy
+	(*PlannedBuild)(nil),                // 8: orch.v1.PlannedBuild
+	(*PlannedVolume)(nil),               // 9: orch.v1.PlannedVolume
+	(*PlannedRollout)(nil),              // 10: orch.v1.PlannedRollout
+	(*PlannedTask)(nil),                 // 11: orch.v1.PlannedTask
+	(*ApplyRequest)(nil),                // 12: orch.v1.ApplyRequest
+	(*ApplyResponse)(nil),               // 13: orch.v1.ApplyResponse
+	(*ResolvedImage)(nil),               // 14: orch.v1.ResolvedImage
+	(*WatchStackRequest)(nil),           // 15: orch.v1.WatchStackRequest
+	(*StackStatus)(nil),                 // 16: orch.v1.StackStatus
+	(*ServiceStatus)(nil),               // 17: orch.v1.ServiceStatus
+	(*NextStart)(nil),                   // 18: orch.v1.NextStart
+	(*ListStacksRequest)(nil),           // 19: orch.v1.ListStacksRequest
+	(*ListStacksResponse)(nil),          // 20: orch.v1.ListStacksResponse
+	(*ListReleasesRequest)(nil),         // 21: orch.v1.ListReleasesRequest
+	(*ListReleasesResponse)(nil),        // 22: orch.v1.ListReleasesResponse
+	(*ListTasksRequest)(nil),            // 23: orch.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),           // 24: orch.v1.ListTasksResponse
+	(*TaskSummary)(nil),                 // 25: orch.v1.TaskSummary
+	(*ListServicesRequest)(nil),         // 26: orch.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),        // 27: orch.v1.ListServicesResponse
+	(*ListNodesRequest)(nil),            // 28: orch.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),           // 29: orch.v1.ListNodesResponse
+	(*GetUsageRequest)(nil),             // 30: orch.v1.GetUsageRequest
+	(*GetUsageResponse)(nil),            // 31: orch.v1.GetUsageResponse
+	(*GetMetricsRequest)(nil),           // 32: orch.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),          // 33: orch.v1.GetMetricsResponse
+	(*ListNetworksRequest)(nil),         // 34: orch.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),        // 35: orch.v1.ListNetworksResponse
+	(*NetworkStatus)(nil),               // 36: orch.v1.NetworkStatus
+	(*NetworkMember)(nil),               // 37: orch.v1.NetworkMember
+	(*CheckNetworksRequest)(nil),        // 38: orch.v1.CheckNetworksRequest
+	(*CheckNetworksResponse)(nil),       // 39: orch.v1.CheckNetworksResponse
+	(*ListVolumesRequest)(nil),          // 40: orch.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),         // 41: orch.v1.ListVolumesResponse
+	(*VolumeStatus)(nil),                // 42: orch.v1.VolumeStatus
+	(*RemoveVolumeRequest)(nil),         // 43: orch.v1.RemoveVolumeRequest
+	(*RemoveVolumeResponse)(nil),        // 44: orch.v1.RemoveVolumeResponse
+	(*VolumeRequest)(nil),               // 45: orch.v1.VolumeRequest
+	(*VolumeResponse)(nil),              // 46: orch.v1.VolumeResponse
+	(*MoveVolumeRequest)(nil),           // 47: orch.v1.MoveVolumeRequest
+	(*VolumeMove)(nil),                  // 48: orch.v1.VolumeMove
+	(*RestoreVolumeRequest)(nil),        // 49: orch.v1.RestoreVolumeRequest
+	(*VolumeRestore)(nil),               // 50: orch.v1.VolumeRestore
+	(*RestoredVolume)(nil),              // 51: orch.v1.RestoredVolume
+	(*WatchVolumeOperationRequest)(nil), // 52: orch.v1.WatchVolumeOperationRequest
+	(*VolumeOperationStatus)(nil),       // 53: orch.v1.VolumeOperationStatus
+	(*InspectServiceRequest)(nil),       // 54: orch.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),      // 55: orch.v1.InspectServiceResponse
+	(*SetStackRequest)(nil),             // 56: orch.v1.SetStackRequest
+	(*SetStackResponse)(nil),            // 57: orch.v1.SetStackResponse
+	(*RollbackStackRequest)(nil),        // 58: orch.v1.RollbackStackRequest
+	(*ScaleServiceRequest)(nil),         // 59: orch.v1.ScaleServiceRequest
+	(*GetScalingRequest)(nil),           // 60: orch.v1.GetScalingRequest
+	(*GetScalingResponse)(nil),          // 61: orch.v1.GetScalingResponse
+	(*RestartServiceRequest)(nil),       // 62: orch.v1.RestartServiceRequest
+	(*RollbackServiceRequest)(nil),      // 63: orch.v1.RollbackServiceRequest
+	(*RemoveServiceRequest)(nil),        // 64: orch.v1.RemoveServiceRequest
+	(*SignalRolloutRequest)(nil),        // 65: orch.v1.SignalRolloutRequest
+	(*SignalRolloutResponse)(nil),       // 66: orch.v1.SignalRolloutResponse
+	(*ListJobsRequest)(nil),             // 67: orch.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),            // 68: orch.v1.ListJobsResponse
+	(*JobStatus)(nil),                   // 69: orch.v1.JobStatus
+	(*RunJobRequest)(nil),               // 70: orch.v1.RunJobRequest
+	(*RunJobResponse)(nil),              // 71: orch.v1.RunJobResponse
+	(*CancelJobRequest)(nil),            // 72: orch.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),           // 73: orch.v1.CancelJobResponse
+	(*WatchRolloutRequest)(nil),         // 74: orch.v1.WatchRolloutRequest
+	(*RolloutStatus)(nil),               // 75: orch.v1.RolloutStatus
+	(*TrafficSplit)(nil),                // 76: orch.v1.TrafficSplit
+	(*PreviewRolloutRequest)(nil),       // 77: orch.v1.PreviewRolloutRequest
+	(*PreviewRolloutResponse)(nil),      // 78: orch.v1.PreviewRolloutResponse
+	(*SlotStatus)(nil),                  // 79: orch.v1.SlotStatus
+	(*Signal)(nil),                      // 80: orch.v1.Signal
+	(*LogsRequest)(nil),                 // 81: orch.v1.LogsRequest
+	(*SetLogArchiveRequest)(nil),        // 82: orch.v1.SetLogArchiveRequest
+	(*SetLogArchiveResponse)(nil),       // 83: orch.v1.SetLogArchiveResponse
+	(*PreviewLossRequest)(nil),          // 84: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),         // 85: orch.v1.PreviewLossResponse
+	(*ExplainRequest)(nil),              // 86: orch.v1.ExplainRequest
+	(*Explanation)(nil),                 // 87: orch.v1.Explanation
+	(*DependencyStatus)(nil),            // 88: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),             // 89: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                     // 90: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),          // 91: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),         // 92: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),          // 93: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),         // 94: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                // 95: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),        // 96: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),               // 97: orch.v1.EventsRequest
+	(*Event)(nil),                       // 98: orch.v1.Event
+	(*PutSecretRequest)(nil),            // 99: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),           // 100: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),          // 101: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),         // 102: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),         // 103: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),        // 104: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),         // 105: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),        // 106: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),         // 107: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),        // 108: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),  // 109: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil), // 110: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),  // 111: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),        // 112: orch.v1.SecretRotationStatus
+	(*InspectNodeRequest)(nil),          // 113: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),         // 114: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),           // 115: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),          // 116: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),           // 117: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),          // 118: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),            // 119: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),           // 120: orch.v1.RebalanceResponse
+	(*Move)(nil),                        // 121: orch.v1.Move
+	(*CreateTokenRequest)(nil),          // 122: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),         // 123: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                // 124: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),             // 125: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),            // 126: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),             // 127: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),            // 128: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),            // 129: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),           // 130: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),          // 131: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                // 132: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),             // 133: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                   // 134: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),             // 135: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),            // 136: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),        // 137: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),         // 138: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),      // 139: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),       // 140: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),      // 141: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),            // 142: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),          // 143: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),         // 144: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),         // 145: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),        // 146: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),        // 147: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),       // 148: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),       // 149: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),      // 150: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),               // 151: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                 // 152: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),           // 153: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),          // 154: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                 // 155: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),           // 156: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),           // 157: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),          // 158: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),           // 159: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),          // 160: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                // 161: orch.v1.AuditRequest
+	(*AuditResponse)(nil),               // 162: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),           // 163: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),          // 164: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),         // 165: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),        // 166: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),        // 167: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),       // 168: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),          // 169: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),         // 170: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),       // 171: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),      // 172: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),     // 173: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),         // 174: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),     // 175: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),      // 176: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),     // 177: orch.v1.CreateLoginLinkResponse
+	nil,                                 // 178: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                 // 179: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                 // 180: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                 // 181: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                 // 182: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                 // 183: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                 // 184: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                 // 185: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                 // 186: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                 // 187: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                 // 188: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                 // 189: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                 // 190: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                 // 191: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                     // 192: orch.v1.Cluster
+	(*durationpb.Duration)(nil),         // 193: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),       // 194: google.protobuf.Timestamp
+	(*Bundle)(nil),                      // 195: orch.v1.Bundle
+	(*GivenSecret)(nil),                 // 196: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                 // 197: orch.v1.BuiltImages
+	(*Change)(nil),                      // 198: orch.v1.Change
+	(*StackSpec)(nil),                   // 199: orch.v1.StackSpec
+	(*Reach)(nil),                       // 200: orch.v1.Reach
+	(*Source)(nil),                      // 201: orch.v1.Source
+	(*Image)(nil),                       // 202: orch.v1.Image
+	(*Op)(nil),                          // 203: orch.v1.Op
+	(*Volume)(nil),                      // 204: orch.v1.Volume
+	(*Rollout)(nil),                     // 205: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 206: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 207: orch.v1.AutoscaleSpec
+	(*Release)(nil),                     // 208: orch.v1.Release
+	(*Task)(nil),                        // 209: orch.v1.Task
+	(*SidecarStatus)(nil),               // 210: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 211: orch.v1.Node
+	(*Network)(nil),                     // 212: orch.v1.Network
+	(*Finding)(nil),                     // 213: orch.v1.Finding
+	(*Backup)(nil),                      // 214: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 215: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 216: orch.v1.BackupWork
+	(*Service)(nil),                     // 217: orch.v1.Service
+	(*Slot)(nil),                        // 218: orch.v1.Slot
+	(*Scale)(nil),                       // 219: orch.v1.Scale
+	(*Load)(nil),                        // 220: orch.v1.Load
+	(*LoadHistory)(nil),                 // 221: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 222: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 223: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 224: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 225: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 226: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 227: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 228: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 229: orch.v1.SecretRotation
+	(*Phrase)(nil),                      // 230: orch.v1.Phrase
+	(*Peer)(nil),                        // 231: orch.v1.Peer
+	(*LoginSettings)(nil),               // 232: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 233: orch.v1.Allowance
+	(*CiRule)(nil),                      // 234: orch.v1.CiRule
+	(*Operator)(nil),                    // 235: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 236: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 237: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 238: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 239: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 240: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 241: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 242: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 243: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 244: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 245: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 246: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 247: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 248: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 249: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 250: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 251: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 252: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 253: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 254: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 255: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 256: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 257: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 258: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 259: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 260: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 261: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 262: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 263: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 264: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 265: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 266: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 267: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 268: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 269: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 270: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 271: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 272: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 273: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 274: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 275: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 276: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 277: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 278: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 279: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 280: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 281: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 282: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 283: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 284: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 285: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 286: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 287: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 288: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	190, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	192, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	191, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	191, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	192, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	193, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	194, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	195, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	193, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	193, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	194, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	195, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	196, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	197, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 8: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	196, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	197, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
-	8,   // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
-	9,   // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
-	12,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
-	7,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
-	6,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	198, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	199, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
-	199, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
-	200, // 19: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	201, // 20: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	191, // 21: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	193, // 22: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
-	12,  // 23: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	194, // 24: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	195, // 25: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	199, // 26: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	196, // 27: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
-	12,  // 28: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
-	7,   // 29: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	192, // 30: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	202, // 31: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	199, // 32: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
-	15,  // 33: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	202, // 34: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	192, // 35: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	203, // 36: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	204, // 37: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	192, // 38: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	192, // 39: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	192, // 40: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	176, // 41: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	205, // 42: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
-	16,  // 43: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	177, // 44: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
-	14,  // 45: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	206, // 46: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	207, // 47: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	178, // 48: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	179, // 49: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	23,  // 50: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	192, // 51: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	192, // 52: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	208, // 53: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	14,  // 54: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	209, // 55: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	180, // 56: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	181, // 57: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	182, // 58: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	34,  // 59: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	210, // 60: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	35,  // 61: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	35,  // 62: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	211, // 63: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	40,  // 64: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	183, // 65: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	202, // 66: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	192, // 67: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	202, // 68: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	202, // 69: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	191, // 70: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	40,  // 71: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	192, // 72: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	46,  // 73: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	49,  // 74: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	212, // 75: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	192, // 76: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	202, // 77: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	213, // 78: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	214, // 79: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	215, // 80: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	15,  // 81: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	216, // 82: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	207, // 83: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	203, // 84: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	184, // 85: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	205, // 86: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	217, // 87: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	218, // 88: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	192, // 89: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	219, // 90: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	220, // 91: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	67,  // 92: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	221, // 93: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	222, // 94: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	222, // 95: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	192, // 96: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	222, // 97: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	203, // 98: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	15,  // 99: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	192, // 100: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	192, // 101: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	77,  // 102: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	78,  // 103: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	74,  // 104: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	199, // 105: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	199, // 106: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	201, // 107: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	191, // 108: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	192, // 109: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	223, // 110: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	9,   // 111: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	191, // 112: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	15,  // 113: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	86,  // 114: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	87,  // 115: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	207, // 116: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	185, // 117: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	88,  // 118: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	193, // 119: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	93,  // 120: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	224, // 121: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	192, // 122: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	225, // 123: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	192, // 124: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	199, // 125: orch.v1.Event.source:type_name -> orch.v1.Source
-	226, // 126: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	11,  // 127: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	227, // 128: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	227, // 129: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	186, // 130: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	209, // 131: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	207, // 132: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 133: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	187, // 134: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	209, // 135: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	119, // 136: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	188, // 137: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	228, // 138: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	191, // 139: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	229, // 140: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	192, // 141: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	189, // 142: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	191, // 143: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	229, // 144: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	230, // 145: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	230, // 146: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	229, // 147: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	191, // 148: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	231, // 149: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	232, // 150: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	232, // 151: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	233, // 152: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	153, // 153: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	234, // 154: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	154, // 155: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	235, // 156: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	192, // 157: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	192, // 158: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	192, // 159: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	236, // 160: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	237, // 161: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	238, // 162: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	239, // 163: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	240, // 164: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	241, // 165: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	242, // 166: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	243, // 167: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 168: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 169: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	10,  // 170: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	244, // 171: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	245, // 172: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	246, // 173: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	247, // 174: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	248, // 175: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	249, // 176: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	250, // 177: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	251, // 178: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	252, // 179: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	253, // 180: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	13,  // 181: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	17,  // 182: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	19,  // 183: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	21,  // 184: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	24,  // 185: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	26,  // 186: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	28,  // 187: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	30,  // 188: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	32,  // 189: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	36,  // 190: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	38,  // 191: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	41,  // 192: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	43,  // 193: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	43,  // 194: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	43,  // 195: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	43,  // 196: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	45,  // 197: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	45,  // 198: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	43,  // 199: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	43,  // 200: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	50,  // 201: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	47,  // 202: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	47,  // 203: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	254, // 204: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	255, // 205: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	256, // 206: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	257, // 207: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	258, // 208: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	259, // 209: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	260, // 210: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	261, // 211: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	262, // 212: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	52,  // 213: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	84,  // 214: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	89,  // 215: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	91,  // 216: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	54,  // 217: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	56,  // 218: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	57,  // 219: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	58,  // 220: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	94,  // 221: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	60,  // 222: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	61,  // 223: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	62,  // 224: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	63,  // 225: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	65,  // 226: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	68,  // 227: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	70,  // 228: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	72,  // 229: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	75,  // 230: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	79,  // 231: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	80,  // 232: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	95,  // 233: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	263, // 234: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	264, // 235: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	97,  // 236: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	99,  // 237: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	103, // 238: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	101, // 239: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	105, // 240: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	107, // 241: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	109, // 242: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	151, // 243: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	155, // 244: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	157, // 245: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	159, // 246: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	161, // 247: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	163, // 248: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	165, // 249: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	167, // 250: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	171, // 251: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	173, // 252: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	169, // 253: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	111, // 254: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	113, // 255: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	82,  // 256: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	115, // 257: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	117, // 258: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	120, // 259: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	122, // 260: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	123, // 261: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	125, // 262: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	127, // 263: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	129, // 264: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	145, // 265: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	147, // 266: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	135, // 267: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	130, // 268: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	131, // 269: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	133, // 270: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	137, // 271: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	138, // 272: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	140, // 273: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	141, // 274: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	143, // 275: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	174, // 276: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	149, // 277: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 278: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 279: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	11,  // 280: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	265, // 281: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	266, // 282: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	267, // 283: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	268, // 284: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	269, // 285: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	270, // 286: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	271, // 287: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	272, // 288: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	273, // 289: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	274, // 290: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	14,  // 291: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	18,  // 292: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	20,  // 293: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	22,  // 294: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	25,  // 295: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	27,  // 296: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	29,  // 297: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	31,  // 298: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	33,  // 299: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	37,  // 300: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	39,  // 301: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	42,  // 302: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	44,  // 303: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	44,  // 304: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	44,  // 305: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	44,  // 306: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	46,  // 307: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	46,  // 308: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	46,  // 309: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	44,  // 310: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	51,  // 311: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	48,  // 312: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	48,  // 313: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	275, // 314: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	276, // 315: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	277, // 316: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	278, // 317: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	279, // 318: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	280, // 319: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	281, // 320: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	282, // 321: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	283, // 322: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	53,  // 323: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	85,  // 324: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	90,  // 325: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	92,  // 326: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	55,  // 327: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	11,  // 328: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	11,  // 329: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	59,  // 330: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	11,  // 331: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	11,  // 332: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	11,  // 333: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	11,  // 334: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	64,  // 335: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	66,  // 336: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	69,  // 337: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	71,  // 338: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	73,  // 339: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	76,  // 340: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	284, // 341: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	81,  // 342: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	96,  // 343: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	263, // 344: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	285, // 345: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	98,  // 346: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	100, // 347: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	104, // 348: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	102, // 349: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	106, // 350: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	108, // 351: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	110, // 352: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	152, // 353: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	156, // 354: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	158, // 355: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	160, // 356: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	162, // 357: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	164, // 358: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	166, // 359: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	168, // 360: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	172, // 361: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	172, // 362: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	170, // 363: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	112, // 364: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	114, // 365: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	83,  // 366: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	116, // 367: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	118, // 368: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	121, // 369: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	286, // 370: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	124, // 371: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	126, // 372: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	128, // 373: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	136, // 374: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	146, // 375: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	148, // 376: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	136, // 377: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	136, // 378: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	132, // 379: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	134, // 380: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	231, // 381: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	139, // 382: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	232, // 383: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	142, // 384: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	144, // 385: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	175, // 386: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	150, // 387: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	278, // [278:388] is the sub-list for method output_type
-	168, // [168:278] is the sub-list for method input_type
-	168, // [168:168] is the sub-list for extension type_name
-	168, // [168:168] is the sub-list for extension extendee
-	0,   // [0:168] is the sub-list for field type_name
+	198, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	199, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	10,  // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
+	11,  // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
+	14,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
+	9,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
+	8,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
+	200, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	201, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
+	201, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	6,   // 19: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
+	7,   // 20: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
+	202, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	203, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	193, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	195, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	14,  // 25: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
+	196, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	197, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	201, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	198, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	14,  // 30: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
+	9,   // 31: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
+	194, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	204, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	201, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	6,   // 35: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
+	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
+	204, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	194, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	205, // 39: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	206, // 40: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	194, // 41: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	194, // 42: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	194, // 43: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	178, // 44: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	207, // 45: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	18,  // 46: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
+	179, // 47: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	16,  // 48: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	208, // 49: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	209, // 50: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	180, // 51: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	181, // 52: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	25,  // 53: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	194, // 54: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	194, // 55: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	210, // 56: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	16,  // 57: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	211, // 58: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	182, // 59: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	183, // 60: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	184, // 61: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	36,  // 62: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	212, // 63: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	37,  // 64: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	37,  // 65: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	213, // 66: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	42,  // 67: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	185, // 68: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	204, // 69: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	194, // 70: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	204, // 71: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	204, // 72: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	193, // 73: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	42,  // 74: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	194, // 75: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	48,  // 76: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	51,  // 77: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	214, // 78: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	194, // 79: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	204, // 80: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	215, // 81: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	216, // 82: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	217, // 83: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	17,  // 84: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	218, // 85: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	209, // 86: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	205, // 87: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	186, // 88: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	207, // 89: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	219, // 90: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	220, // 91: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	194, // 92: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	221, // 93: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	222, // 94: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	69,  // 95: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	223, // 96: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	224, // 97: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	224, // 98: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	194, // 99: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	224, // 100: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	205, // 101: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	17,  // 102: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	194, // 103: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	194, // 104: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	79,  // 105: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	80,  // 106: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	76,  // 107: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	201, // 108: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	201, // 109: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	203, // 110: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	193, // 111: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	194, // 112: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	225, // 113: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 114: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	193, // 115: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	17,  // 116: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	88,  // 117: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	89,  // 118: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	209, // 119: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	187, // 120: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	90,  // 121: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	195, // 122: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	95,  // 123: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	226, // 124: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	194, // 125: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	227, // 126: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	194, // 127: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	201, // 128: orch.v1.Event.source:type_name -> orch.v1.Source
+	228, // 129: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 130: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	229, // 131: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	229, // 132: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	188, // 133: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	211, // 134: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	209, // 135: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 136: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	189, // 137: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	211, // 138: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	121, // 139: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	190, // 140: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	230, // 141: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	193, // 142: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	231, // 143: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	194, // 144: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	191, // 145: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	193, // 146: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	231, // 147: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	232, // 148: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	232, // 149: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	231, // 150: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	193, // 151: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	233, // 152: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	234, // 153: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	234, // 154: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	235, // 155: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	155, // 156: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	236, // 157: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	156, // 158: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	237, // 159: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	194, // 160: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	194, // 161: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	194, // 162: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	238, // 163: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	239, // 164: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	240, // 165: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	241, // 166: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	242, // 167: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	243, // 168: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	244, // 169: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	245, // 170: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 171: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 172: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 173: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	246, // 174: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	247, // 175: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	248, // 176: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	249, // 177: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	250, // 178: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	251, // 179: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	252, // 180: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	253, // 181: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	254, // 182: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	255, // 183: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 184: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	19,  // 185: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	21,  // 186: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	23,  // 187: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	26,  // 188: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	28,  // 189: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	30,  // 190: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	32,  // 191: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	34,  // 192: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	38,  // 193: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	40,  // 194: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	43,  // 195: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	45,  // 196: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	45,  // 197: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	45,  // 198: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	45,  // 199: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 200: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	47,  // 201: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	45,  // 202: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	45,  // 203: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	52,  // 204: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	49,  // 205: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	49,  // 206: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	256, // 207: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	257, // 208: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	258, // 209: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	259, // 210: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	260, // 211: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	261, // 212: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	262, // 213: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	263, // 214: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	264, // 215: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	54,  // 216: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	86,  // 217: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	91,  // 218: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	93,  // 219: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	56,  // 220: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	58,  // 221: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	59,  // 222: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	60,  // 223: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	96,  // 224: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	62,  // 225: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	63,  // 226: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	64,  // 227: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	65,  // 228: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	67,  // 229: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	70,  // 230: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	72,  // 231: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	74,  // 232: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	77,  // 233: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	81,  // 234: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	82,  // 235: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	97,  // 236: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	265, // 237: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	266, // 238: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	99,  // 239: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	101, // 240: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	105, // 241: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	103, // 242: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	107, // 243: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	109, // 244: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	111, // 245: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	153, // 246: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	157, // 247: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	159, // 248: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	161, // 249: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	163, // 250: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	165, // 251: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	167, // 252: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	169, // 253: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	173, // 254: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	175, // 255: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	171, // 256: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	113, // 257: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	115, // 258: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	84,  // 259: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	117, // 260: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	119, // 261: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	122, // 262: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	124, // 263: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	125, // 264: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	127, // 265: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	129, // 266: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	131, // 267: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	147, // 268: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	149, // 269: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	137, // 270: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	132, // 271: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	133, // 272: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	135, // 273: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	139, // 274: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	140, // 275: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	142, // 276: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	143, // 277: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	145, // 278: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	176, // 279: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	151, // 280: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 281: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 282: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 283: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	267, // 284: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	268, // 285: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	269, // 286: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	270, // 287: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	271, // 288: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	272, // 289: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	273, // 290: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	274, // 291: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	275, // 292: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	276, // 293: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 294: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	20,  // 295: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	22,  // 296: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	24,  // 297: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	27,  // 298: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	29,  // 299: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	31,  // 300: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	33,  // 301: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	35,  // 302: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	39,  // 303: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	41,  // 304: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	44,  // 305: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	46,  // 306: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	46,  // 307: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	46,  // 308: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	46,  // 309: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	48,  // 310: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	48,  // 311: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	48,  // 312: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	46,  // 313: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	53,  // 314: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	50,  // 315: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	50,  // 316: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	277, // 317: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	278, // 318: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	279, // 319: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	280, // 320: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	281, // 321: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	282, // 322: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	283, // 323: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	284, // 324: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	285, // 325: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	55,  // 326: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	87,  // 327: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	92,  // 328: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	94,  // 329: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	57,  // 330: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 331: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 332: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	61,  // 333: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 334: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 335: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 336: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 337: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	66,  // 338: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	68,  // 339: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	71,  // 340: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	73,  // 341: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	75,  // 342: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	78,  // 343: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	286, // 344: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	83,  // 345: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	98,  // 346: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	265, // 347: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	287, // 348: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	100, // 349: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	102, // 350: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	106, // 351: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	104, // 352: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	108, // 353: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	110, // 354: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	112, // 355: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	154, // 356: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	158, // 357: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	160, // 358: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	162, // 359: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	164, // 360: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	166, // 361: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	168, // 362: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	170, // 363: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	174, // 364: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	174, // 365: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	172, // 366: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	114, // 367: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	116, // 368: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	85,  // 369: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	118, // 370: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	120, // 371: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	123, // 372: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	288, // 373: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	126, // 374: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	128, // 375: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	130, // 376: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	138, // 377: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	148, // 378: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	150, // 379: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	138, // 380: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	138, // 381: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	134, // 382: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	136, // 383: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	233, // 384: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	141, // 385: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	234, // 386: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	144, // 387: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	146, // 388: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	177, // 389: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	152, // 390: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	281, // [281:391] is the sub-list for method output_type
+	171, // [171:281] is the sub-list for method input_type
+	171, // [171:171] is the sub-list for extension type_name
+	171, // [171:171] is the sub-list for extension extendee
+	0,   // [0:171] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -12806,19 +13017,20 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_since_proto_init()
 	file_engine_api_volume_proto_init()
 	file_engine_api_team_proto_init()
-	file_engine_api_cluster_proto_msgTypes[40].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[43].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[59].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[80].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[137].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[173].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[7].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[42].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[45].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[61].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[82].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[139].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[175].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   190,
+			NumMessages:   192,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -3876,6 +3876,7 @@ type Change struct {
 	Effect        string                 `protobuf:"bytes,4,opt,name=effect,proto3" json:"effect,omitempty"` // rollout | in-place | start | stop | keeps-value | none
 	Origin        string                 `protobuf:"bytes,5,opt,name=origin,proto3" json:"origin,omitempty"`
 	Fields        []*FieldChange         `protobuf:"bytes,6,rep,name=fields,proto3" json:"fields,omitempty"`
+	Kept          bool                   `protobuf:"varint,7,opt,name=kept,proto3" json:"kept,omitempty"` // with the action delete: it only leaves the stack, and continues to exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3950,6 +3951,13 @@ func (x *Change) GetFields() []*FieldChange {
 		return x.Fields
 	}
 	return nil
+}
+
+func (x *Change) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
 }
 
 type FieldChange struct {
@@ -4481,14 +4489,15 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\n" +
 	"BundleFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\acontent\x18\x02 \x01(\fR\acontent\"\xca\x01\n" +
+	"\acontent\x18\x02 \x01(\fR\acontent\"\xe4\x01\n" +
 	"\x06Change\x12\x1c\n" +
 	"\x06action\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x06action\x12\x18\n" +
 	"\x04kind\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04kind\x12\x18\n" +
 	"\x04name\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x1c\n" +
 	"\x06effect\x18\x04 \x01(\tB\x04\x88\xb5\x18\vR\x06effect\x12\x1c\n" +
 	"\x06origin\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x06origin\x122\n" +
-	"\x06fields\x18\x06 \x03(\v2\x14.orch.v1.FieldChangeB\x04\x88\xb5\x18\vR\x06fields\"u\n" +
+	"\x06fields\x18\x06 \x03(\v2\x14.orch.v1.FieldChangeB\x04\x88\xb5\x18\vR\x06fields\x12\x18\n" +
+	"\x04kept\x18\a \x01(\bB\x04\x88\xb5\x18\fR\x04kept\"u\n" +
 	"\vFieldChange\x12\x18\n" +
 	"\x04path\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x04path\x12\x16\n" +
 	"\x03old\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x03old\x12\x16\n" +

@@ -32,12 +32,7 @@ func (s *Server) RollbackStack(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	if r.Msg.Confirm {
-		out := unconfirmed(d)
-		out.Repeats, out.Warnings, out.Snapshots = d.Release.Repeats, d.Warnings, d.Snapshots
-		return connect.NewResponse(out), nil
-	}
-	out, err := s.commit(ctx, d)
+	out, err := s.previewOrCommit(ctx, d, r.Msg.Confirm)
 	if err == nil {
 		out.Msg.Repeats, out.Msg.Snapshots = d.Release.Repeats, d.Snapshots
 	}
@@ -59,14 +54,29 @@ func (s *Server) RollbackService(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	if r.Msg.Confirm {
+	out, err := s.previewOrCommit(ctx, d, r.Msg.Confirm)
+	if err == nil && r.Msg.Confirm {
 		_, name := spec.SplitServiceID(r.Msg.Service)
+		out.Msg.Repeats, out.Msg.Source = d.Release.Origins[name], spec.ServiceSource(out.Msg.Source, name)
+	}
+	return out, err
+}
+
+// previewOrCommit commits a draft that may change mounts or, in a dry run, returns what it would change.
+func (s *Server) previewOrCommit(
+	ctx context.Context, d *draft.Draft, dryRun bool,
+) (*connect.Response[api.ApplyResponse], error) {
+	detached := s.detached(ctx, d, false) // the web UI previews rollbacks whenever it shows their buttons
+	if dryRun {
 		out := unconfirmed(d)
-		out.Repeats, out.Warnings = d.Release.Origins[name], d.Warnings
-		out.Source = spec.ServiceSource(out.Source, name)
+		out.Warnings, out.Detached = d.Warnings, detached
 		return connect.NewResponse(out), nil
 	}
-	return s.commit(ctx, d)
+	out, err := s.commit(ctx, d)
+	if err == nil {
+		out.Msg.Detached = detached
+	}
+	return out, err
 }
 
 // checkImages returns an error if a draft starts tasks whose stored images no engine or node has.
@@ -96,12 +106,7 @@ func (s *Server) UpdateService(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	if r.Msg.Confirm {
-		out := unconfirmed(d)
-		out.Warnings = d.Warnings
-		return connect.NewResponse(out), nil
-	}
-	return s.commit(ctx, d)
+	return s.previewOrCommit(ctx, d, r.Msg.Confirm)
 }
 
 // RemoveService removes one service from its stack. The next release of a playbook that declares it

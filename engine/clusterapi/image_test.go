@@ -49,7 +49,7 @@ func (d *desk) Connected(context.Context, string) bool { return true }
 func (d *desk) Ask(_ context.Context, node string, ask *api.Ask) (*api.Answer, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if ask.GetLogs() != nil {
+	if ask.GetImage() == nil {
 		return &api.Answer{}, nil
 	}
 	q := ask.GetImage()

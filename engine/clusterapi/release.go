@@ -29,6 +29,7 @@ func (s *Server) Plan(
 		return nil, s.draftError(err)
 	}
 	plan.Reaches = changedReaches(s.Store.View(), plan)
+	plan.Detached = s.detached(ctx, d, true)
 	return connect.NewResponse(&api.PlanResponse{Plan: plan}), nil
 }
 
@@ -45,14 +46,21 @@ func (s *Server) Apply(
 		return nil, s.draftError(err)
 	}
 	reverts := d.Reverts(s.Store.View(), time.Now())
-	if len(reverts) > 0 && r.Msg.Confirm {
+	detached := s.detached(ctx, d, true)
+	empty := draft.EmptyStarts(detached)
+	if len(reverts) > 0 && r.Msg.Confirm || len(empty) > 0 && (r.Msg.Confirm || r.Msg.GuardData) {
 		out := unconfirmed(d)
-		out.Reverts, out.SpecHash = reverts, d.Hash()
+		out.Reverts, out.Detached, out.SpecHash = reverts, detached, d.Hash()
+		if !r.Msg.GuardData { // an older client only shows this list
+			for _, x := range empty {
+				out.Reverts = append(out.Reverts, x.Text)
+			}
+		}
 		return connect.NewResponse(out), nil
 	}
 	out, err := s.commit(ctx, d)
 	if err == nil {
-		out.Msg.Reverts = reverts
+		out.Msg.Reverts, out.Msg.Detached = reverts, detached
 	}
 	return out, err
 }

@@ -89,7 +89,7 @@ func compare[T object](old, new []T, kind func(T) string, effect func(old, new T
 		if !is[o.GetName()] {
 			c := &api.Change{
 				Action: api.ChangeDelete, Kind: kind(o), Name: o.GetName(),
-				Origin: o.GetOrigin(), Effect: api.EffectNone,
+				Origin: o.GetOrigin(), Effect: api.EffectNone, Kept: isKept(o),
 			}
 			if effect != nil {
 				c.Effect = api.EffectStop
@@ -98,6 +98,19 @@ func compare[T object](old, new []T, kind func(T) string, effect func(old, new T
 		}
 	}
 	return all
+}
+
+// isKept reports whether an object continues to exist after a release that drops it.
+func isKept(o object) bool {
+	switch o := o.(type) {
+	case *api.VolumeSpec, *api.SecretSpec:
+		return true
+	case *api.NetworkSpec:
+		return o.External || Elsewhere(o.Name)
+	case *api.ConfigSpec:
+		return o.External
+	}
+	return false
 }
 
 func kind[T any](name string) func(T) string { return func(T) string { return name } }

@@ -53,12 +53,8 @@ func PrintPlan(out io.Writer, p *api.Plan) {
 	changes := withoutExisting(p.Changes, p.Volumes)
 	PrintChanges(out, changes)
 	printVolumes(out, p.Volumes, p.Changes, p.BaseRelease == 0)
-	count := map[string]int{}
-	for _, c := range changes {
-		count[c.Action]++
-	}
-	fmt.Fprintf(out, "%d to create, %d to update, %d to delete.\n",
-		count[api.ChangeCreate], count[api.ChangeUpdate], count[api.ChangeDelete])
+	PrintDetached(out, p.Detached, true)
+	fmt.Fprintf(out, "%s.\n", changeCounts(changes))
 	printImages(out, p.Images)
 	printBuilds(out, p.Builds)
 	printAutoscale(out, p)
@@ -71,6 +67,18 @@ func PrintPlan(out io.Writer, p *api.Plan) {
 	if lines := downtimes(p); len(lines) > 0 {
 		fmt.Fprintf(out, "\n%s\n", strings.Join(lines, "\n"))
 	}
+}
+
+// changeCounts returns how many objects are created, updated and deleted.
+func changeCounts(changes []*api.Change) string {
+	count := map[string]int{}
+	for _, c := range changes {
+		if !c.Kept {
+			count[c.Action]++
+		}
+	}
+	return fmt.Sprintf("%d to create, %d to update, %d to delete",
+		count[api.ChangeCreate], count[api.ChangeUpdate], count[api.ChangeDelete])
 }
 
 // AfterFailure returns the plan to print, and a note to print after it, or "". If the newest release was undone, a
@@ -152,8 +160,13 @@ func PrintChanges(out io.Writer, changes []*api.Change) {
 	}
 }
 
-// Effect describes what a change does to tasks, or returns "".
-func Effect(c *api.Change) string { return effects[c.Effect] }
+// Effect describes what a change does to tasks or to its object, or returns "".
+func Effect(c *api.Change) string {
+	if c.Kept {
+		return "leaves the stack, but is kept"
+	}
+	return effects[c.Effect]
+}
 
 // ChangedFields returns the fields of a change that are worth showing, with short digests and without JSON.
 func ChangedFields(c *api.Change) []*api.FieldChange {

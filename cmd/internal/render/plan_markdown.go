@@ -38,15 +38,11 @@ var (
 // PrintPlanMarkdown prints a plan as a comment for a pull request. ports has the ports on which nodes serve routes.
 func PrintPlanMarkdown(out io.Writer, p *api.Plan, ports *api.RouteSettings, now time.Time) {
 	fmt.Fprintf(out, "### Plan for stack `%s`\n\n", p.Stack) // a valid name has only a-z, 0-9 and -
-	changes, count := withoutExisting(p.Changes, p.Volumes), map[string]int{}
-	for _, c := range changes {
-		count[c.Action]++
-	}
+	changes := withoutExisting(p.Changes, p.Volumes)
 	if len(p.Changes) == 0 {
 		fmt.Fprintf(out, "No changes to release %d.\n", p.BaseRelease)
 	} else {
-		fmt.Fprintf(out, "Release %d: %d to create, %d to update, %d to delete.\n",
-			p.BaseRelease+1, count[api.ChangeCreate], count[api.ChangeUpdate], count[api.ChangeDelete])
+		fmt.Fprintf(out, "Release %d: %s.\n", p.BaseRelease+1, changeCounts(changes))
 	}
 	if deadline := plannedDeadline(p.Spec, now); deadline != "" {
 		fmt.Fprintf(out, "\n%s\n", deadline)
@@ -101,6 +97,11 @@ func commentLine(text string) string {
 }
 
 func problemLines(p *api.Plan) (lines []string) {
+	for _, d := range p.Detached {
+		if d.StartsEmpty {
+			lines = append(lines, "! "+d.Text)
+		}
+	}
 	for _, problem := range slices.Concat(p.Broken, downtimes(p)) {
 		lines = append(lines, "! "+problem)
 	}
@@ -142,7 +143,7 @@ func reachLines(reaches []*api.Reach) (lines []string) {
 func changeLines(changes []*api.Change) (lines []string) {
 	for _, c := range changes {
 		line := fmt.Sprintf("%s %s %s", cmp.Or(actionMarks[c.Action], "~"), c.Kind, c.Name)
-		if e := effects[c.Effect]; e != "" {
+		if e := Effect(c); e != "" {
 			line += " (" + e + ")"
 		}
 		lines = append(lines, line+origin(c.Origin))

@@ -67,3 +67,17 @@ func plannedVolumeText(v *api.PlannedVolume, nodes string) string {
 	}
 	return fmt.Sprintf("= %s exists, on %s", what, nodes)
 }
+
+// PrintDetached prints the data that services no longer have after a release. The advice only applies before it.
+func PrintDetached(out io.Writer, all []*api.DetachedData, advise bool) {
+	for _, d := range all {
+		mark := "="
+		if d.StartsEmpty {
+			mark = "!"
+		}
+		fmt.Fprintln(out, mark, d.Text+origin(d.Origin))
+		if advise && d.Advice != "" {
+			fmt.Fprintln(out, "    "+d.Advice)
+		}
+	}
+}

@@ -78,6 +78,7 @@ func (p *Progress) Release(a *api.ApplyResponse) {
 		fmt.Fprintf(p.out, "It expires at %s, unless another release comes first.\n", Deadline(a.ExpiresAt))
 	}
 	printVolumes(p.out, a.Volumes, a.Changes, a.Changed && a.Release == 1)
+	PrintDetached(p.out, a.Detached, false)
 	for _, w := range a.Warnings {
 		fmt.Fprintln(p.out, w)
 	}

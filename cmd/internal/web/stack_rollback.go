@@ -59,6 +59,9 @@ func describePreview(preview *api.ApplyResponse) []string {
 	if preview.Pace != "" { // older engines run the strategy
 		text = append(text, "The rollback skips the strategy, and takes over from a rollout that is in progress.")
 	}
+	for _, d := range preview.Detached {
+		text = append(text, "Warning: "+d.Text+".")
+	}
 	for _, w := range preview.Warnings {
 		text = append(text, "Warning: "+w)
 	}
@@ -77,6 +80,10 @@ func describeRollback(changes []*api.Change) []string {
 	for _, c := range changes {
 		switch name := c.Kind + " " + c.Name; c.Action {
 		case api.ChangeDelete:
+			if c.Kept {
+				text = append(text, "Stops using "+name+", which is kept.")
+				continue
+			}
 			removed = append(removed, name)
 		case api.ChangeCreate:
 			text = append(text, "Adds "+name+".")

@@ -26,6 +26,9 @@ a rollback, a parameter), orch asks for confirmation; without a terminal, it
 needs --yes. --keep starts from the stack's current parameters and replica
 counts instead.
 
+orch also asks if a service would start without the data that it has at a mount,
+for example because its volume has a new name. This applies to --plan, too.
+
 If a node already has a volume under orch's name for it, which no cluster owns,
 or one that Compose created for the project (see formerly in ` + "`orch doc volume`" + `),
 orch asks whether to adopt it. --yes adopts it; otherwise its tasks wait.

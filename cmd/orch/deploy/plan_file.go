@@ -19,6 +19,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
 	"orch/engine/spec"
 	"orch/internal/atomicfile"
 	"orch/internal/sizelimit"
@@ -49,6 +50,11 @@ func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated) er
 	p.Spec = &api.StackSpec{Secrets: r.Spec.Secrets}
 	source := p.Source
 	p.Source, p.BaseSource = nil, nil
+	// Earlier versions refuse unknown fields, which is only right if they would have to ask for a confirmation.
+	p.Detached = draft.EmptyStarts(p.Detached)
+	for _, c := range p.Changes {
+		c.Kept = false
+	}
 	plan, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(p)
 	if err != nil {
 		return err

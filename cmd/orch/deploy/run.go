@@ -196,13 +196,14 @@ func (o *runOptions) deploy(
 	}
 	request.Force, request.Keep, request.Replace = o.force, o.keep, o.replace
 	request.Source = withMessage(request.Source, o.message)
-	request.Confirm = !o.yes && o.plan == ""
+	request.Confirm, request.GuardData = !o.yes && o.plan == "", !o.yes
 	applied, err := apply(ctx, client, request)
 	if err == nil && applied.Msg.Unconfirmed {
-		if err := confirmReverts(cmd, applied.Msg, o.keep); err != nil {
+		if err := o.confirm(cmd, applied.Msg); err != nil {
 			return err
 		}
-		request.Confirm, request.BaseRelease, request.SpecHash = false, applied.Msg.Release, applied.Msg.SpecHash
+		request.Confirm, request.GuardData = false, false
+		request.BaseRelease, request.SpecHash = applied.Msg.Release, applied.Msg.SpecHash
 		applied, err = apply(ctx, client, request)
 	}
 	if err != nil {
@@ -246,22 +247,6 @@ func apply(
 			"`orch stack ls` shows whether it has the release")
 	}
 	return r, err
-}
-
-// confirmReverts asks whether a release may revert what operators changed.
-func confirmReverts(cmd *cobra.Command, a *api.ApplyResponse, keep bool) error {
-	list := "  " + strings.Join(a.Reverts, "\n  ")
-	ways := "To keep a rollback or a removal, change the playbook."
-	if !keep {
-		ways = "To keep replica counts and parameters, use --keep. " + ways
-	}
-	if cli.Terminal(cmd) == nil {
-		return cli.Exit(1, fmt.Sprintf("orch: nothing was changed: this release would revert what operators changed "+
-			"in stack %s:\n%s\n%s\nTo deploy it anyway, use --yes.", a.Stack, list, ways))
-	}
-	render.PrintChanges(cmd.ErrOrStderr(), a.Changes)
-	question := fmt.Sprintf("This reverts what operators changed:\n%s\n%s\nDeploy it?", list, ways)
-	return cli.ConfirmInteractive(cmd, false, func() (string, error) { return question, nil })
 }
 
 // applyError returns err with exit code 2 if the engine found the playbook invalid, as for errors that are found here.

@@ -188,6 +188,10 @@ func printTarget(cmd *cobra.Command, client clients.Cluster, what string, previe
 }
 
 func askRollback(cmd *cobra.Command, yes bool, preview *api.ApplyResponse, question string) error {
+	if !yes && slices.ContainsFunc(preview.Detached, (*api.DetachedData).GetStartsEmpty) {
+		printChanges(cmd.ErrOrStderr(), preview)
+		return cli.Confirm(cmd, false, question)
+	}
 	return cli.ConfirmInteractive(cmd, yes, func() (string, error) {
 		printChanges(cmd.ErrOrStderr(), preview)
 		return question, nil
@@ -196,6 +200,7 @@ func askRollback(cmd *cobra.Command, yes bool, preview *api.ApplyResponse, quest
 
 func printChanges(out io.Writer, preview *api.ApplyResponse) {
 	render.PrintChanges(out, preview.Changes)
+	render.PrintDetached(out, preview.Detached, false)
 	for _, w := range preview.Warnings {
 		fmt.Fprintln(out, w)
 	}

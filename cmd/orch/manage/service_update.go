@@ -90,6 +90,7 @@ func updateService(
 		return cli.Report(cmd, nil, "Nothing would change.")
 	}
 	render.PrintChanges(cmd.OutOrStdout(), r.Msg.Changes)
+	render.PrintDetached(cmd.OutOrStdout(), r.Msg.Detached, false)
 	return nil
 }
 

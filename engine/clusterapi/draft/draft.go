@@ -97,6 +97,8 @@ type Draft struct {
 	newContent bool
 	// revive: the stack is removed or stopped and starts again, even without changes.
 	revive bool
+	// isRollback: it returns to specs that the stack had before.
+	isRollback bool
 }
 
 // IsNeeded reports whether committing the draft would do anything: change or start the stack, or retry its release.

@@ -34,7 +34,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 		return nil, refusal(NotFound, fmt.Errorf(
 			"stack %q has no release %d; `orch stack releases %s` lists those that are kept", stack, number, stack))
 	}
-	d := &Draft{Release: contentOf(r)}
+	d := &Draft{Release: contentOf(r), isRollback: true}
 	d.keepConfined(v, v.Stack(stack))
 	d.Release.CausePhrase, d.Release.Repeats = phrase.Rollback(number), number
 	if rotation != "" {
@@ -69,7 +69,7 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 	stack, name := spec.SplitServiceID(id)
 	st := v.Stack(stack)
 	d := revision(v, st)
-	d.KeepStopped = st.Stopped
+	d.KeepStopped, d.isRollback = st.Stopped, true
 	if note := rotationNote(v, stack); note != "" {
 		d.Warnings = append(d.Warnings, note)
 	}

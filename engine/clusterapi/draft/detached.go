@@ -1,0 +1,199 @@
+package draft
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/volume/place"
+)
+
+// Held returns what a row's node says about its copy right now, or nil if that is unknown.
+type Held func(row *api.Volume) *api.HostVolume
+
+// mountCheck compares what services have at their mounts with what a release gives them there.
+type mountCheck struct {
+	view       state.View
+	ledger     *place.Ledger
+	held       Held
+	old, next  *api.StackSpec
+	isRollback bool
+}
+
+// detachment is data that leaves a mount.
+type detachment struct {
+	service     *api.ServiceSpec
+	target      string
+	rows        []*api.Volume
+	instead     *api.Mount // what is at the target after the release, or nil
+	movedTo     string     // another target that has the data after the release, or ""
+	isRemoved   bool       // the service is
+	startsEmpty bool
+}
+
+// Detached returns the data that services have at their mounts, and no longer have there once the draft is committed.
+// It goes by specs and rows, not by tasks, so it also covers jobs and services that are stopped or asleep.
+func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
+	c := &mountCheck{
+		view: v, ledger: place.NewLedger(v), held: held, old: running(v, d.Release.Stack), next: d.Release.Spec,
+		isRollback: d.isRollback,
+	}
+	add := func(x detachment) {
+		if len(x.rows) > 0 {
+			all = append(all, c.describe(x))
+		}
+	}
+	added := slices.DeleteFunc(slices.Clone(c.next.Services), func(svc *api.ServiceSpec) bool {
+		return spec.Find(c.old.GetServices(), svc.Name) != nil
+	})
+	for _, svc := range c.old.GetServices() {
+		for _, m := range svc.Task.GetMounts() {
+			if next := c.successor(svc, m, added); next != nil {
+				add(c.changed(svc, next, m))
+			} else {
+				add(c.removed(svc, m))
+			}
+		}
+	}
+	for _, svc := range added {
+		add(c.returned(svc))
+	}
+	return all
+}
+
+// EmptyStarts returns the entries that an operator has to confirm.
+func EmptyStarts(all []*api.DetachedData) []*api.DetachedData {
+	return slices.DeleteFunc(slices.Clone(all), func(d *api.DetachedData) bool { return !d.StartsEmpty })
+}
+
+// successor returns the service that takes over a mount, or nil. If the release drops the mount's service, it may have
+// renamed it to one of those that it adds: preferably one with the same source, otherwise one with the same target.
+func (c *mountCheck) successor(svc *api.ServiceSpec, m *api.Mount, added []*api.ServiceSpec) *api.ServiceSpec {
+	best, highest := spec.Find(c.next.Services, svc.Name), 0
+	if best != nil {
+		return best
+	}
+	for _, other := range added {
+		for _, o := range other.Task.GetMounts() {
+			rank := 0
+			if c.isSameSource(svc, m, other, o) {
+				rank += 2
+			}
+			if path.Clean(o.Target) == path.Clean(m.Target) && o.ReadOnly == m.ReadOnly {
+				rank++
+			}
+			if rank > highest {
+				best, highest = other, rank
+			}
+		}
+	}
+	return best
+}
+
+// changed returns what a mount of a service loses when the service becomes next.
+func (c *mountCheck) changed(svc, next *api.ServiceSpec, m *api.Mount) detachment {
+	x := detachment{service: next, target: path.Clean(m.Target)}
+	if x.instead = mountAt(next.Task, x.target); x.instead != nil && c.isSameSource(svc, m, next, x.instead) {
+		return x
+	}
+	remaining := c.keysOf(next)
+	for _, key := range c.keysToCompare(svc, m, x.instead) {
+		gets := c.rowsAt(c.next, next, x.instead, key)
+		remains := svc.Mode != next.Mode || slices.Contains(remaining, key)
+		for _, row := range c.rowsAt(c.old, svc, m, key) {
+			if slices.Contains(gets, row) || c.isAliasOf(x.instead, row) || !c.mayHaveData(row) {
+				continue
+			}
+			if !slices.Contains(x.rows, row) {
+				x.rows = append(x.rows, row)
+			}
+			isReplaced := slices.ContainsFunc(gets, func(o *api.Volume) bool {
+				return c.hasData(o) && (next.Mode != api.ModeGlobal || o.NodeId == row.NodeId)
+			})
+			x.startsEmpty = x.startsEmpty || !isReplaced && (remains || next.Mode == api.ModeGlobal)
+		}
+	}
+	for _, o := range next.Task.GetMounts() {
+		if c.isSameSource(svc, m, next, o) {
+			x.movedTo = path.Clean(o.Target)
+		}
+	}
+	switch {
+	case x.movedTo != "" && mentions(next.Task, x.movedTo) && !mentions(svc.Task, x.movedTo): // the program follows
+		x.startsEmpty = false
+	case x.instead == nil && (m.ReadOnly || c.isRollback || hasFileAt(next.Task, x.target)): // it expects no data there
+		x.startsEmpty = false
+	}
+	return x
+}
+
+// removed returns the data at a mount of a service that the release drops, unless other services go on using it.
+func (c *mountCheck) removed(svc *api.ServiceSpec, m *api.Mount) detachment {
+	x := detachment{service: svc, target: path.Clean(m.Target), isRemoved: true}
+	for _, key := range c.keysToCompare(svc, m, nil) {
+		x.rows = append(x.rows, c.rowsAt(c.old, svc, m, key)...)
+	}
+	x.rows = slices.DeleteFunc(c.unmounted(c.next, x.rows), func(row *api.Volume) bool { return !c.mayHaveData(row) })
+	return x
+}
+
+// returned returns the data that a new service had before it or its stack was removed, if it now writes to something
+// that has never existed instead. Only the rows remember it, and they don't know its targets.
+func (c *mountCheck) returned(svc *api.ServiceSpec) detachment {
+	x := detachment{service: svc, startsEmpty: true}
+	data := spec.DataOf(c.next, spec.FoldersOf(nil), svc.Name, svc.Task)
+	for _, m := range slices.Backward(svc.Task.GetMounts()) {
+		isWritten := func(d spec.Data) bool { return d.Writes && d.Name == spec.SourceOf(c.next, svc.Name, m) }
+		exists := func(key string) bool { return len(c.rowsAt(c.next, svc, m, key)) > 0 }
+		if slices.ContainsFunc(data, isWritten) && !slices.ContainsFunc(c.keysToCompare(svc, m, nil), exists) {
+			x.instead, x.target = m, path.Clean(m.Target)
+		}
+	}
+	if x.instead == nil {
+		return x
+	}
+	isOwn := func(slot string) bool { return strings.HasPrefix(slot, spec.ServiceID(c.next.Name, svc.Name)+".") }
+	for _, row := range c.view.VolumesOf(c.next.Name) {
+		if !row.InTrash() && row.OnRemove != api.OnRemoveDelete && slices.ContainsFunc(row.Slots, isOwn) &&
+			!c.isAliasOf(x.instead, row) && c.mayHaveData(row) {
+			x.rows = append(x.rows, row)
+		}
+	}
+	x.rows = c.unmounted(c.old, c.unmounted(c.next, x.rows))
+	return x
+}
+
+// mountAt returns what a task has at a clean path, or nil. That may be a part of a folder that it mounts further up.
+func mountAt(t *api.TaskSpec, target string) *api.Mount {
+	var outer *api.Mount
+	for _, m := range t.GetMounts() {
+		if at := path.Clean(m.Target); at == target {
+			return m
+		} else if spec.Inside(target, at) && len(m.Target) > len(outer.GetTarget()) {
+			outer = m
+		}
+	}
+	if outer.GetType() != api.MountBind {
+		return nil
+	}
+	source := path.Join(outer.Source, strings.TrimPrefix(target, path.Clean(outer.Target)))
+	return &api.Mount{Type: api.MountBind, Source: source, Target: target, Origin: outer.Origin}
+}
+
+// mentions reports whether the command or the environment of a task has a path, or one below it.
+func mentions(t *api.TaskSpec, target string) bool {
+	text := strings.Join(slices.Concat(t.Entrypoint, t.Command, slices.Collect(maps.Values(t.Env))), " ")
+	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" \t\n\"'=:;,", r) })
+	return slices.ContainsFunc(words, func(w string) bool { return spec.Inside(path.Clean(w)+"/", target) })
+}
+
+// hasFileAt reports whether a task has a config or a secret at a path.
+func hasFileAt(t *api.TaskSpec, target string) bool {
+	return slices.ContainsFunc(slices.Concat(t.Configs, t.Secrets), func(f *api.FileRef) bool {
+		return path.Clean(f.Path) == target
+	})
+}

@@ -1,0 +1,111 @@
+package draft
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+func TestDetached(t *testing.T) {
+	app := func(text string) *api.StackSpec {
+		fill := strings.NewReplacer("SLOT", api.TaskPlaceholder("slot"), "NODE", api.TaskPlaceholder("node"),
+			"SERVICE", api.TaskPlaceholder("service"))
+		return stackOf("app", strings.Split(fill.Replace(text), ", ")...)
+	}
+	// The position of a word is its target. "!" needs a confirmation, and "=" doesn't.
+	for name, c := range map[string]struct {
+		earlier, runs, action, next, want string
+		edit                              func(*api.StackSpec)
+		empty, silent, rollback           bool
+	}{
+		"unchanged":       {runs: "db data /srv", next: "db data /srv/"},
+		"another replica": {runs: "db d-SLOT", next: "db d-SLOT x2"},
+		"another mount":   {runs: "db data", next: "db data logs"},
+		"renamed service": {runs: "db data", next: "cache other, pg data"},
+		"renamed volume": {runs: "db data @b", next: "db new",
+			want: `! db gets the empty volume "new" at /0; its data is kept in volume "data" (2 KiB on b)`},
+		"both renamed":            {runs: "db data", next: "pg new", want: "! pg gets the empty"},
+		"named after its service": {runs: "db SERVICE", next: "pg SERVICE", want: "! pg gets the empty"},
+		"empty volume":            {runs: "db data", next: "db new", empty: true},
+		"silent node":             {runs: "db data", next: "db new", silent: true, want: "! db"},
+		"per slot":                {runs: "db d", next: "db d-SLOT", want: "! db gets the empty"},
+		"the slot's name":         {runs: "db d-1", next: "db d-SLOT x2"},
+		"the node's name":         {runs: "db d-a @a", next: "db d-NODE @a"},
+		"only the first slot":     {runs: "db d-SLOT x2", next: "db d-1", want: "= db"},
+		"global":                  {runs: "db data global", next: "db new global", want: "! db"},
+		"to a bind":               {runs: "db data", next: "db /srv", want: "! db gets folder /srv at /0, which may"},
+		"another folder":          {runs: "db /srv/a", next: "db /srv/b", want: "! db gets folder /srv/b"},
+		"a folder that it reads":  {runs: "db /srv/a:ro", next: "db /srv/b:ro"},
+		"its name in Docker":      {runs: "db data", next: "db ext:orch_app_data"},
+		"its folder as a device": {runs: "db /srv", next: "db data",
+			edit: func(s *api.StackSpec) { s.Volumes[0].Options = map[string]string{"device": "/srv", "o": "bind"} }},
+		"another target": {runs: "db data @a", next: "db @a data", want: "! db no longer has a mount at /0"},
+		"the program follows": {runs: "db data @a", next: "db @a data", want: "= db",
+			edit: func(s *api.StackSpec) { s.Services[0].Task.Env = map[string]string{"PGDATA": "/1/pg"} }},
+		"dropped":             {runs: "db data, dump data:ro", next: "db, dump data:ro", want: "! db no longer"},
+		"dropped by a reader": {runs: "db data, dump data:ro", next: "db data, dump", want: "= dump no longer"},
+		"removed service":     {runs: "db data, web", next: "web", want: "= db is removed"},
+		"removed reader":      {runs: "db data, dump data:ro", next: "db data"},
+		"back to old data":    {earlier: "pg data", runs: "db new", next: "db data", want: `= db gets volume "data"`},
+		"rollback of a mount": {runs: "db data", next: "db", rollback: true, want: "= db"},
+		"rollback to nothing": {runs: "db data", next: "db old", rollback: true, want: "! db"},
+		"stopped stack":       {runs: "db data", action: api.StackStop, next: "db new", want: "! db"},
+		"removed stack":       {runs: "db data", action: api.StackRemove, next: "db new", want: "! db"},
+		"stack that returns":  {runs: "db data", action: api.StackRemove, next: "db data logs"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			history := []*api.StackSpec{app(c.runs)}
+			if c.earlier != "" {
+				history = []*api.StackSpec{app(c.earlier), app(c.runs)}
+			}
+			w := clusterOf(t, history...)
+			if c.action != "" {
+				succeed(t, w.SetStack("app", c.action))
+				succeed(t, w.Settle())
+			}
+			d := &Draft{Release: &api.Release{Stack: "app", Spec: app(c.next)}, isRollback: c.rollback}
+			if c.edit != nil {
+				c.edit(d.Release.Spec)
+			}
+			got := d.Detached(w.State.View(), func(*api.Volume) *api.HostVolume {
+				if c.silent {
+					return nil
+				}
+				return &api.HostVolume{Empty: c.empty, Size: proto.Uint64(2048)}
+			})
+			if c.want == "" {
+				require.Empty(t, got)
+				return
+			}
+			require.Len(t, got, 1)
+			require.Contains(t, got[0].Text, c.want[2:])
+			require.Equal(t, c.want[0] == '!', got[0].StartsEmpty)
+		})
+	}
+}
+
+func TestMountAtLooksIntoFolders(t *testing.T) {
+	task := &api.TaskSpec{Mounts: []*api.Mount{
+		{Type: api.MountBind, Source: "/srv", Target: "/app/"}, {Type: api.MountVolume, Source: "v", Target: "/app/v"},
+	}}
+	require.Equal(t, "/srv/data", mountAt(task, "/app/data").GetSource())
+	require.Nil(t, mountAt(task, "/app/v/data"))
+}
+
+func TestChangesSayWhatIsKept(t *testing.T) {
+	changes := spec.Changes(&api.StackSpec{
+		Volumes: []*api.VolumeSpec{{Name: "kept"}}, Secrets: []*api.SecretSpec{{Name: "kept"}},
+		Networks: []*api.NetworkSpec{{Name: "gone"}, {Name: "kept", External: true}, {Name: "other/kept"}},
+		Configs:  []*api.ConfigSpec{{Name: "gone"}, {Name: "kept", External: true}},
+	}, &api.StackSpec{})
+	require.Len(t, changes, 7)
+	for _, c := range changes {
+		require.Equal(t, api.ChangeDelete, c.Action)
+		require.Equal(t, c.Name != "gone", c.Kept, c)
+	}
+}

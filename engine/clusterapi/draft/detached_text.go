@@ -1,0 +1,71 @@
+package draft
+
+import (
+	"cmp"
+	"fmt"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/internal/bytesize"
+	"orch/internal/prose"
+)
+
+// describe returns a detachment as clients get it.
+func (c *mountCheck) describe(x detachment) *api.DetachedData {
+	out := &api.DetachedData{
+		Service: x.service.Name, Path: x.target, Replacement: x.instead.GetSource(), StartsEmpty: x.startsEmpty,
+		Origin: cmp.Or(x.instead.GetOrigin(), x.service.Origin),
+	}
+	var copies []string
+	for _, row := range x.rows {
+		one, size := &api.DetachedCopy{Id: row.Id, Node: c.ledger.NodeName(row)}, ""
+		if h := c.held(row); h != nil && h.Size != nil {
+			one.Size, size = h.Size, bytesize.Format(*h.Size)+" "
+		}
+		out.Copies = append(out.Copies, one)
+		copies = append(copies, fmt.Sprintf("%s (%son %s)", described(row), size, one.Node))
+	}
+	change := "no longer has a mount at " + x.target
+	switch {
+	case x.isRemoved:
+		change = "is removed"
+	case x.instead == nil:
+	case x.instead.Type == api.MountTmpfs:
+		change = "gets an empty tmpfs at " + x.target
+	case !x.startsEmpty:
+		change = fmt.Sprintf("gets %s at %s", describedName(out.Replacement), x.target)
+	case c.isManaged(x.instead):
+		change = fmt.Sprintf("gets the empty %s at %s", describedName(out.Replacement), x.target)
+	default:
+		change = fmt.Sprintf("gets %s at %s, which may be empty", describedName(out.Replacement), x.target)
+	}
+	out.Text = fmt.Sprintf("%s %s; its data is kept in %s", x.service.Name, change, prose.FirstFew(copies))
+	if x.movedTo != "" {
+		out.Text += ", and is mounted at " + x.movedTo
+	}
+	if x.startsEmpty {
+		out.Advice = c.advice(x)
+	}
+	return out
+}
+
+// isManaged reports whether a mount of the release is a volume that orch creates empty.
+func (c *mountCheck) isManaged(m *api.Mount) bool {
+	vol := spec.DeclaredVolume(c.next, m.Source)
+	return m.Type == api.MountVolume && !vol.GetExternal() && vol.GetOptions()["device"] == ""
+}
+
+// advice says how a service can keep using its data.
+func (c *mountCheck) advice(x detachment) string {
+	row := x.rows[0]
+	export := fmt.Sprintf("`orch volume export %s FILE --node %s`", row.Id, c.ledger.NodeName(row))
+	switch {
+	case x.movedTo != "":
+		return fmt.Sprintf("Make sure that its program looks for the data at %s, or keep the path.", x.movedTo)
+	case x.instead == nil || x.instead.Type == api.MountTmpfs:
+		return "If it still needs the data, keep the mount."
+	case !c.isManaged(x.instead):
+		return "Unless the data is there already, copy it first: " + export + " saves it as an archive."
+	}
+	return "To carry the data over, save it with " + export + ", and run `orch volume import` after you deploy."
+}
