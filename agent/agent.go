@@ -129,7 +129,7 @@ func New(cfg Config) (*Agent, error) {
 	a.worker = worker.New(worker.Config{
 		Cluster: cfg.Cluster, Runtimes: []worker.Runtime{a.docker, a.process}, Checks: checks, Volumes: a.volumes,
 		Local: a.local, ServiceAddress: a.plane.Inside, AccessLog: a.plane.AccessLog, Logger: cfg.Logger,
-		Watchdog: newWatchdog(cfg), Archive: a.archive,
+		Watchdog: newWatchdog(cfg), Archive: a.archive, DeadlineDir: filepath.Join(cfg.Dir, "deadlines"),
 	})
 	a.plane.Autoscaled = a.keep
 	a.transfers = transfer.New(transfer.Config{

@@ -25,6 +25,7 @@ type Knowledge struct {
 	Prepared bool          // Prepare has succeeded since the agent started
 	Hold     bool          // the task may be prepared, but not started yet
 	Drained  bool          // no requests are in flight: the task may stop if it has to
+	TimedOut bool          // the timeout of its job passed before it exited
 	Phase    Phase         // as observed by the runtime
 }
 
@@ -43,11 +44,13 @@ func Next(k Knowledge) Action {
 		return Stop
 	case ended(k.State):
 		return Rest
+	case k.TimedOut && running:
+		return Stop
 	case k.Desired == api.TaskDesired_TASK_DESIRED_STOP && running && !k.Drained:
 		return Watch // it still serves requests in flight
 	case k.Desired == api.TaskDesired_TASK_DESIRED_STOP && running:
 		return Stop
-	case k.Desired == api.TaskDesired_TASK_DESIRED_STOP, k.Phase == Exited:
+	case k.Desired == api.TaskDesired_TASK_DESIRED_STOP, k.TimedOut, k.Phase == Exited:
 		return Finish
 	case running:
 		return Watch
@@ -68,6 +71,8 @@ func End(k Knowledge, o Observed) (api.TaskState, string) {
 	switch {
 	case k.Desired == api.TaskDesired_TASK_DESIRED_STOP:
 		return api.TaskState_TASK_STATE_STOPPED, ""
+	case k.TimedOut:
+		return api.TaskState_TASK_STATE_FAILED, "its node stopped it at the job's timeout"
 	case o.Phase == Absent:
 		return api.TaskState_TASK_STATE_FAILED, "it disappeared: something other than orch removed it"
 	case o.Phase == Created:

@@ -29,6 +29,7 @@ type actor struct {
 	// sidecars are those of the task; nil: it has none.
 	sidecars *sidecars
 	logged   logarchive.Task
+	deadline *deadline // nil: it has none
 	// hurry ends unhurried, once a later task waits for the id.
 	unhurried context.Context
 	hurry     context.CancelFunc
@@ -77,7 +78,7 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 	}
 	w.resolve(t)
 	a := &actor{
-		w: w, t: t, runtime: w.runtimes[t.Spec.Runtime], created: as.CreatedAt.AsTime(),
+		w: w, t: t, runtime: w.runtimes[t.Spec.Runtime], created: as.CreatedAt.AsTime(), deadline: deadlineOf(as),
 	}
 	a.logged = logarchive.Task{
 		Key: logarchive.Key{ID: t.ID, Created: a.created.UnixNano()}, Runtime: t.Spec.Runtime,
@@ -171,6 +172,7 @@ func (a *actor) run(ctx context.Context) {
 	defer attending.Wait()
 	defer cancel()
 	attending.Go(func() { a.attend(ctx) })
+	defer a.watchDeadline()()
 	for ctx.Err() == nil {
 		var seen task.Observed
 		if a.runtime != nil {
@@ -191,6 +193,9 @@ func (a *actor) run(ctx context.Context) {
 		}
 		a.expectLog()
 		k, act := a.next(ctx, seen)
+		if a.deadline != nil && seen.Phase != task.Running && a.over() {
+			a.w.storeDeadline(a.t.ID, nil)
+		}
 		switch act.action {
 		case task.Rest:
 			if !a.ended() || a.sidecars.stop(ctx) { // of a task that the engine has given up
@@ -266,6 +271,7 @@ func (a *actor) next(ctx context.Context, seen task.Observed) (task.Knowledge, s
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.k.Phase = seen.Phase
+	a.k.TimedOut = a.k.TimedOut || a.deadline.hasPassed() && seen.Phase != task.Exited
 	s := step{action: task.Next(a.k)}
 	a.idle = seen.Phase != task.Running && s.action != task.Start
 	a.tried = a.tried || s.action == task.Start

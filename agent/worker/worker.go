@@ -40,6 +40,8 @@ type Config struct {
 	Checks   Checks
 	// Archive, if set, keeps the logs of ended tasks.
 	Archive *logarchive.Archive
+	// DeadlineDir, if set, keeps the deadlines of jobs' tasks, so that the next agent enforces them without an engine.
+	DeadlineDir string
 	// Volumes, if set, decides whether tasks with mounts may be prepared and started. Without it, no volume is deleted.
 	Volumes Volumes
 	// Watchdog, if set, thaws tasks even if this process dies or is stopped while they are frozen.
@@ -96,6 +98,7 @@ func New(c Config) *Worker {
 	}
 	w, inner := newWorker(c), c
 	inner.Local = func(map[string]LocalTask) { w.sidecarNews() }
+	inner.DeadlineDir = ""
 	w.inner = newWorker(inner)
 	w.gate, w.freezer, w.archiving = newGate(), newFreezer(c), &locks.Set{}
 	w.inner.gate, w.inner.archiving = w.gate, w.archiving
@@ -122,6 +125,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	if w.freezer != nil {
 		w.work.Go(func() { w.freezer.Run(ctx) })
 	}
+	w.resumeDeadlines(ctx)
 	for _, a := range w.actors {
 		w.launch(a)
 	}

@@ -46,6 +46,8 @@ type rig struct {
 	health map[string]chan worker.Health // by check type
 	end    func()
 	logDir string // of the archive; empty: none
+
+	deadlineDir string
 }
 
 func bubble(t *testing.T, test func(*rig)) {
@@ -79,7 +81,7 @@ func (r *rig) begin() {
 		}
 	}
 	r.w = worker.New(worker.Config{
-		Cluster: "c", Runtimes: []worker.Runtime{r.rt}, Checks: checks, Volumes: r.guard,
+		Cluster: "c", Runtimes: []worker.Runtime{r.rt}, Checks: checks, Volumes: r.guard, DeadlineDir: r.deadlineDir,
 		Logger: slog.New(slog.DiscardHandler),
 		Archive: logarchive.Open(logarchive.Config{
 			Dir: r.logDir, Size: 1 << 20, Logger: slog.Default(),

@@ -955,8 +955,10 @@ type Assignment struct {
 	// These two are stored with the task's log: Stack.created_at, which tells stacks of one name apart, and Task.run.
 	StackCreatedAt *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=stack_created_at,json=stackCreatedAt,proto3" json:"stack_created_at,omitempty"`
 	Run            uint64                 `protobuf:"varint,26,opt,name=run,proto3" json:"run,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The time until Task.deadline. It is a duration, because the node's clock may differ from the leader's.
+	TimeLeft      *durationpb.Duration `protobuf:"bytes,27,opt,name=time_left,json=timeLeft,proto3" json:"time_left,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Assignment) Reset() {
@@ -1162,6 +1164,13 @@ func (x *Assignment) GetRun() uint64 {
 		return x.Run
 	}
 	return 0
+}
+
+func (x *Assignment) GetTimeLeft() *durationpb.Duration {
+	if x != nil {
+		return x.TimeLeft
+	}
+	return nil
 }
 
 // TaskNetwork is a network as one task joins it.
@@ -5143,7 +5152,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12)\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x13.orch.v1.AssignmentR\x05tasks\x12\x18\n" +
 	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x1e\n" +
-	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\xec\t\n" +
+	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\xae\n" +
+	"\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
@@ -5175,7 +5185,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\vgenerations\x18\x17 \x03(\v2$.orch.v1.Assignment.GenerationsEntryB\x04\x88\xb5\x18\vR\vgenerations\x12P\n" +
 	"\rsecret_values\x18\x18 \x03(\v2%.orch.v1.Assignment.SecretValuesEntryB\x04\x88\xb5\x18\vR\fsecretValues\x12N\n" +
 	"\x10stack_created_at\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x0estackCreatedAt\x12\x1a\n" +
-	"\x03run\x18\x1a \x01(\x04B\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x03run\x1a9\n" +
+	"\x03run\x18\x1a \x01(\x04B\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x03run\x12@\n" +
+	"\ttime_left\x18\x1b \x01(\v2\x19.google.protobuf.DurationB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\btimeLeft\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -5713,93 +5724,94 @@ var file_engine_api_agent_proto_depIdxs = []int32{
 	56,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
 	57,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
 	74,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	75,  // 41: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
-	16,  // 42: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
-	17,  // 43: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
-	15,  // 44: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
-	14,  // 45: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
-	13,  // 46: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	76,  // 47: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
-	4,   // 48: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
-	12,  // 49: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	77,  // 50: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	78,  // 51: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	73,  // 52: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	58,  // 53: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	79,  // 54: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	59,  // 55: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	60,  // 56: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	80,  // 57: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	61,  // 58: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	62,  // 59: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	30,  // 60: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	42,  // 61: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	28,  // 62: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	22,  // 63: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	21,  // 64: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	81,  // 65: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	32,  // 66: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	82,  // 67: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	83,  // 68: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	84,  // 69: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	85,  // 70: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	86,  // 71: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	87,  // 72: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	48,  // 73: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
-	31,  // 74: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	43,  // 75: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	29,  // 76: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	23,  // 77: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	37,  // 78: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	88,  // 79: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	89,  // 80: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	90,  // 81: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	91,  // 82: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	49,  // 83: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	74,  // 84: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	92,  // 85: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	23,  // 86: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	88,  // 87: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	27,  // 88: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	93,  // 89: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	94,  // 90: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 91: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 92: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	69,  // 93: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	95,  // 94: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	96,  // 95: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	69,  // 96: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	69,  // 97: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	74,  // 98: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	69,  // 99: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	74,  // 100: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	35,  // 101: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	36,  // 102: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	74,  // 103: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	38,  // 104: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	40,  // 105: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	33,  // 106: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	41,  // 107: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	34,  // 108: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	39,  // 109: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	33,  // 110: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	74,  // 111: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	69,  // 112: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	74,  // 113: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	50,  // 114: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	74,  // 115: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	74,  // 116: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	53,  // 117: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	74,  // 118: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 119: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	52,  // 120: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 121: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	54,  // 122: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	121, // [121:123] is the sub-list for method output_type
-	119, // [119:121] is the sub-list for method input_type
-	119, // [119:119] is the sub-list for extension type_name
-	119, // [119:119] is the sub-list for extension extendee
-	0,   // [0:119] is the sub-list for field type_name
+	69,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	75,  // 42: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	16,  // 43: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
+	17,  // 44: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
+	15,  // 45: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
+	14,  // 46: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
+	13,  // 47: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
+	76,  // 48: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	4,   // 49: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
+	12,  // 50: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
+	77,  // 51: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	78,  // 52: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	73,  // 53: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	58,  // 54: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	79,  // 55: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	59,  // 56: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	60,  // 57: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	80,  // 58: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	61,  // 59: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	62,  // 60: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	30,  // 61: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	42,  // 62: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	28,  // 63: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	22,  // 64: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	21,  // 65: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	81,  // 66: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	32,  // 67: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	82,  // 68: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	83,  // 69: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	84,  // 70: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	85,  // 71: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	86,  // 72: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	87,  // 73: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	48,  // 74: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	31,  // 75: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	43,  // 76: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	29,  // 77: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	23,  // 78: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	37,  // 79: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	88,  // 80: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	89,  // 81: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	90,  // 82: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	91,  // 83: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	49,  // 84: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	74,  // 85: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	92,  // 86: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	23,  // 87: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	88,  // 88: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	27,  // 89: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	93,  // 90: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	94,  // 91: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 92: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 93: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	69,  // 94: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	95,  // 95: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	96,  // 96: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	69,  // 97: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	69,  // 98: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	74,  // 99: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	69,  // 100: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	74,  // 101: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	35,  // 102: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	36,  // 103: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	74,  // 104: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	38,  // 105: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	40,  // 106: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	33,  // 107: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	41,  // 108: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	34,  // 109: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	39,  // 110: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	33,  // 111: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	74,  // 112: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	69,  // 113: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	74,  // 114: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	50,  // 115: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	74,  // 116: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	74,  // 117: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	53,  // 118: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	74,  // 119: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 120: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	52,  // 121: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 122: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	54,  // 123: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	122, // [122:124] is the sub-list for method output_type
+	120, // [120:122] is the sub-list for method input_type
+	120, // [120:120] is the sub-list for extension type_name
+	120, // [120:120] is the sub-list for extension extendee
+	0,   // [0:120] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }

@@ -3133,7 +3133,9 @@ type Task struct {
 	// It had ended when a release retried its slot, so it no longer counts for the restart policy.
 	Retried bool `protobuf:"varint,34,opt,name=retried,proto3" json:"retried,omitempty"`
 	// With drained: the connections or requests that were still in flight when its time to drain ended.
-	Cut           uint32 `protobuf:"varint,35,opt,name=cut,proto3" json:"cut,omitempty"`
+	Cut uint32 `protobuf:"varint,35,opt,name=cut,proto3" json:"cut,omitempty"`
+	// Jobs: when its run times out. An agent that knows this field stops the task then, even without an engine.
+	Deadline      *timestamppb.Timestamp `protobuf:"bytes,36,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3411,6 +3413,13 @@ func (x *Task) GetCut() uint32 {
 		return x.Cut
 	}
 	return 0
+}
+
+func (x *Task) GetDeadline() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Deadline
+	}
+	return nil
 }
 
 // Revision is the content of those secrets and configs that tasks reload while they run.
@@ -6428,7 +6437,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x03run\x18\n" +
 	" \x01(\x04R\x03run\x12\x14\n" +
 	"\x05group\x18\v \x01(\tR\x05group\x12\"\n" +
-	"\tabandoned\x18\f \x01(\tB\x04\x88\xb5\x18\x04R\tabandoned\"\x8a\f\n" +
+	"\tabandoned\x18\f \x01(\tB\x04\x88\xb5\x18\x04R\tabandoned\"\xc8\f\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -6474,7 +6483,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\toperation\x18  \x01(\tB\x04\x88\xb5\x18\vR\toperation\x12'\n" +
 	"\fmove_attempt\x18! \x01(\x04B\x04\x88\xb5\x18\vR\vmoveAttempt\x12\x1e\n" +
 	"\aretried\x18\" \x01(\bB\x04\x88\xb5\x18\vR\aretried\x12\x1a\n" +
-	"\x03cut\x18# \x01(\rB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x03cut\x1a<\n" +
+	"\x03cut\x18# \x01(\rB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x03cut\x12<\n" +
+	"\bdeadline\x18$ \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\bdeadline\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -6982,77 +6992,78 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	31,  // 79: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
 	31,  // 80: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
 	60,  // 81: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	61,  // 82: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	63,  // 83: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	31,  // 84: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	63,  // 85: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	63,  // 86: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	31,  // 87: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 88: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	63,  // 89: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	63,  // 90: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	63,  // 91: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	63,  // 92: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	63,  // 93: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	34,  // 94: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	71,  // 95: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	63,  // 96: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	31,  // 97: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	63,  // 98: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	0,   // 99: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	63,  // 100: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	33,  // 101: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	72,  // 102: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	63,  // 103: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 104: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	37,  // 105: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	63,  // 106: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	68,  // 107: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	68,  // 108: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	31,  // 109: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	64,  // 110: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	63,  // 111: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	63,  // 112: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	63,  // 113: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	64,  // 114: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	73,  // 115: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	64,  // 116: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	38,  // 117: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	11,  // 118: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	62,  // 119: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	31,  // 120: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	63,  // 121: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	63,  // 122: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 123: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	41,  // 124: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	74,  // 125: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	63,  // 126: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	65,  // 127: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	63,  // 128: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	47,  // 129: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	45,  // 130: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	75,  // 131: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	76,  // 132: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	52,  // 133: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	52,  // 134: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	63,  // 135: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	63,  // 136: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	51,  // 137: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	52,  // 138: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	63,  // 139: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	46,  // 140: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	63,  // 141: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	63,  // 142: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 143: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	63,  // 144: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	63,  // 145: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	63,  // 146: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	20,  // 147: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	148, // [148:148] is the sub-list for method output_type
-	148, // [148:148] is the sub-list for method input_type
-	148, // [148:148] is the sub-list for extension type_name
-	148, // [148:148] is the sub-list for extension extendee
-	0,   // [0:148] is the sub-list for field type_name
+	63,  // 82: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	61,  // 83: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	63,  // 84: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	31,  // 85: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	63,  // 86: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	63,  // 87: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	31,  // 88: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 89: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	63,  // 90: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	63,  // 91: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	63,  // 92: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	63,  // 93: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	63,  // 94: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	34,  // 95: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	71,  // 96: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	63,  // 97: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	31,  // 98: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	63,  // 99: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	0,   // 100: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	63,  // 101: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	33,  // 102: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	72,  // 103: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	63,  // 104: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 105: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	37,  // 106: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	63,  // 107: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	68,  // 108: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	68,  // 109: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	31,  // 110: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	64,  // 111: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	63,  // 112: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	63,  // 113: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	63,  // 114: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	64,  // 115: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	73,  // 116: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	64,  // 117: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	38,  // 118: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	11,  // 119: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	62,  // 120: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	31,  // 121: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	63,  // 122: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	63,  // 123: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 124: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	41,  // 125: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	74,  // 126: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	63,  // 127: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	65,  // 128: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	63,  // 129: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	47,  // 130: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	45,  // 131: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	75,  // 132: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	76,  // 133: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	52,  // 134: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	52,  // 135: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	63,  // 136: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	63,  // 137: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	51,  // 138: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	52,  // 139: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	63,  // 140: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	46,  // 141: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	63,  // 142: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	63,  // 143: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 144: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	63,  // 145: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	63,  // 146: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	63,  // 147: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	20,  // 148: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	149, // [149:149] is the sub-list for method output_type
+	149, // [149:149] is the sub-list for method input_type
+	149, // [149:149] is the sub-list for extension type_name
+	149, // [149:149] is the sub-list for extension extendee
+	0,   // [0:149] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }

@@ -4,9 +4,11 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"time"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
 	"orch/engine/api/resume"
@@ -105,6 +107,9 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 	}
 	if state.Ended(t.Status.GetState()) {
 		return as
+	}
+	if t.Deadline != nil {
+		as.TimeLeft = durationpb.New(time.Until(t.Deadline.AsTime()))
 	}
 	a.provide(as, svc, names, declared)
 	for _, name := range as.Spec.GetNetworks() {

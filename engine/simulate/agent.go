@@ -117,6 +117,18 @@ func (a *agent) step(w *World) (worked bool, err error) {
 	return true, err
 }
 
+// stopOverdue stops the tasks whose deadline has passed while the node is cut off. Otherwise the engine does so first.
+func (a *agent) stopOverdue(w *World) {
+	if !a.down {
+		return
+	}
+	for _, t := range w.State.View().TasksOn(a.node) {
+		if t.Deadline != nil && w.Now.After(t.Deadline.AsTime()) {
+			w.End(t.Id, "its node stopped it at the job's timeout")
+		}
+	}
+}
+
 // next returns the next status of a task, or nil if it stays as it is.
 func (a *agent) next(w *World, v state.View, t *api.Task, st *api.TaskStatus) *api.TaskStatus {
 	if state.Ended(st.State) {

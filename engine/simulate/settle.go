@@ -22,6 +22,9 @@ func (w *World) Settle() error { return w.settle(2 * rollout.MaxOps) } // a roll
 
 // settle is Settle, where a rollout's ops count as progress up to the number lastOp.
 func (w *World) settle(lastOp uint64) error {
+	for _, a := range w.agents {
+		a.stopOverdue(w)
+	}
 	begun := map[string]uint64{}
 	for left := mostPasses; left > 0; left-- {
 		changes, err := w.pass()

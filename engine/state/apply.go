@@ -208,6 +208,6 @@ func shallow(t *api.Task) *api.Task {
 		Unreachable: t.Unreachable, HoldWhy: t.HoldWhy, Note: t.Note, FailingSince: t.FailingSince,
 		Revision: t.Revision, StopReasonPhrase: t.StopReasonPhrase, MovePhrase: t.MovePhrase,
 		HoldWhyPhrase: t.HoldWhyPhrase, NotePhrase: t.NotePhrase, Generations: t.Generations,
-		Operation: t.Operation, MoveAttempt: t.MoveAttempt, Retried: t.Retried, Cut: t.Cut,
+		Operation: t.Operation, MoveAttempt: t.MoveAttempt, Retried: t.Retried, Cut: t.Cut, Deadline: t.Deadline,
 	}
 }

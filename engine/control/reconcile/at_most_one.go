@@ -1,6 +1,8 @@
 package reconcile
 
 import (
+	"time"
+
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -9,14 +11,48 @@ import (
 
 // A node that is down may only be cut off, and its tasks may still run. For a service or job that must not run twice
 // (spec.AtMostOne), only two things prove that a task has ended: its agent's report, and the removal of its node, for
-// which an operator answers. Until then the task is never given up, and no other one starts.
+// which an operator answers. Until then the task is never given up, and no other one starts. A job that doesn't set
+// at_most_one also relies on its timeout, which agents enforce by themselves.
+
+const (
+	// deadlineSet is the command set since which tasks have deadlines, and agents enforce them.
+	deadlineSet = 12
+	// stopMargin allows for a late assignment, a restart of the agent and a slow runtime.
+	stopMargin = 20 * time.Second
+)
 
 // mayRun reports whether a task runs, or may start without another word from the engine.
 func mayRun(t *api.Task) bool { return state.Live(t) && t.NodeId != "" && !t.Hold }
 
 // isIrreplaceable reports whether a task has to end before another one may start in its place.
 func (s *service) isIrreplaceable(t *api.Task) bool {
-	return spec.AtMostOne(s.svc.Spec) && mayRun(t) && s.node(t.NodeId) != nil
+	if !spec.AtMostOne(s.svc.Spec) || !mayRun(t) || s.node(t.NodeId) == nil {
+		return false
+	}
+	end, ok := s.stoppedBy(t)
+	if ok && s.now.Before(end) {
+		s.wakeAt(end)
+		return true
+	}
+	return !ok
+}
+
+// stoppedBy returns by when the agent of a node that is down has stopped a task for its timeout. ok is false if the
+// engine can't rely on that, as when the agent has reported that its runtime doesn't answer.
+func (s *service) stoppedBy(t *api.Task) (end time.Time, ok bool) {
+	n := s.node(t.NodeId)
+	if t.Deadline == nil || s.svc.Spec.AtMostOne || n.Status != api.NodeDown || state.AgentSet(n) < deadlineSet ||
+		t.Status.GetUnobservedSince() != nil {
+		return end, false
+	}
+	if end = t.Deadline.AsTime(); end.Before(n.StatusSince.AsTime()) {
+		end = n.StatusSince.AsTime() // it may only just have begun to stop
+	}
+	task := s.view.Version(s.svc.Id, t.Version).GetTask()
+	for _, sidecar := range task.GetSidecars() {
+		end = end.Add(sidecar.Task.GetStopGrace().AsDuration())
+	}
+	return end.Add(task.GetStopGrace().AsDuration() + stopMargin), true
 }
 
 // awaitsEnd returns the wait for the end of an irreplaceable task.
@@ -24,6 +60,8 @@ func (s *service) awaitsEnd(t *api.Task) *api.Wait {
 	if n := s.node(t.NodeId); s.away(t) && s.isUnobserved(t) {
 		why := phrase.UnobservedSingle(n.Name, t.Id, t.Status.Message)
 		return &api.Wait{ReasonPhrase: why, Since: t.Status.UnobservedSince}
+	} else if end, ok := s.stoppedBy(t); ok && s.away(t) {
+		return &api.Wait{ReasonPhrase: phrase.AwaitsTimeout(n.Name, t.Id), Since: n.StatusSince, Deadline: stamp(end)}
 	} else if s.away(t) {
 		return &api.Wait{ReasonPhrase: phrase.AwaitsReturn(n.Name, t.Id), Since: n.StatusSince}
 	}

@@ -49,6 +49,7 @@ func (s *service) job() {
 		}
 		s.wakeAt(d.AsTime())
 	}
+	s.run = run
 	s.completions(run)
 	for _, id := range s.slotIDs {
 		if !s.completion(id) { // completions decreased, or the service wasn't a job before

@@ -112,6 +112,7 @@ type service struct {
 	ready     map[string]*api.Phrase // what the dependencies lack, see lacks
 	others    []*api.Task            // classify's buffer
 	rivals    []*api.Task            // see rival
+	run       *api.JobRun            // in progress, which this plan may have started
 	leaving   []leaving
 	spare     int         // serving tasks that may be stopped
 	surge     int         // tasks that may be started beside others

@@ -198,6 +198,9 @@ func (s *service) newTask(slot *api.Slot) *api.Task {
 		Run:    slot.Run,
 	}
 	t.Status.TaskId = t.Id
+	if s.run != nil && s.view.Cluster().GetVersion() >= deadlineSet {
+		t.Deadline = s.run.Deadline
+	}
 	return t
 }
 
