@@ -92,13 +92,20 @@ func Runs(t *api.Task) bool {
 // except for tasks that operations have prepared: they may never start, or start after newer ones have ended.
 func Latest(tasks []*api.Task) (latest *api.Task) {
 	for _, t := range tasks {
-		overtakes := latest.GetOperation() != "" && !Live(t) &&
+		overtakes := latest.GetOperation() != "" && !Live(t) && !wasCreatedBeside(t, latest) &&
 			(Live(latest) || latest.Status.GetStateSince().AsTime().After(t.Status.GetStateSince().AsTime()))
 		if !IsStandby(t) && !overtakes {
 			latest = t
 		}
 	}
 	return latest
+}
+
+// wasCreatedBeside reports whether t was created and ended after another task had started, as in a start-first update.
+func wasCreatedBeside(t, other *api.Task) bool {
+	start := other.Status.GetStartedAt()
+	return start != nil && t.CreatedAt.AsTime().After(start.AsTime()) &&
+		t.Status.GetStateSince().AsTime().After(start.AsTime())
 }
 
 // Halting returns a row that a task mounts on its node, and whose operation lets no task run on it now; or nil.
