@@ -81,7 +81,7 @@ func evalOnce(ctx context.Context, o Options) (*Result, error) {
 		defer e.src.Close()
 		_, err := e.module(thread, e.root)
 		if err == nil && len(e.run.Problems) == 0 {
-			e.trials = e.tryPolicies()
+			e.warnings = e.tryPolicies()
 		}
 		evaluated()
 		e.run.Finish()
@@ -110,7 +110,7 @@ type evaluation struct {
 	modules  map[string]*module
 	loading  []string
 	found    []Diagnostic
-	trials   []Diagnostic // warnings about scaling policies
+	warnings []Diagnostic // about scaling policies and orch.mod.star
 	consumed []string     // names of params that imports of Compose files have used
 }
 
@@ -328,7 +328,7 @@ func (e *evaluation) result(err error, steps uint64) (*Result, error) {
 			r.Warnings = append(r.Warnings, l.diagnostic(p, "warning"))
 		}
 	}
-	r.Warnings = finish(e.read, slices.Concat(r.Warnings, e.idleTraffic(e.run.Spec), e.trials))
+	r.Warnings = finish(e.read, slices.Concat(r.Warnings, e.idleTraffic(e.run.Spec), e.warnings))
 	places.diagnostics(r.Warnings)
 	if len(found) > 0 {
 		err := newError(e.read, found)

@@ -70,11 +70,11 @@ func TestPackagesNeedOrch(t *testing.T) {
 	dir := t.TempDir()
 	o := Options{Path: filepath.Join(dir, "x.star"), Program: Program{Version: "v0.8.2"}}
 	for module, want := range map[string]string{
-		`module("acme", version = "1.4.0", orch = "0.9")`: "acme needs orch 0.9 or newer, and this is orch 0.8.2",
-		`module("acme", orch = "0.9", future = 1)`:        "acme needs orch 0.9 or newer, and this is orch 0.8.2",
-		`module("acme", orch = "0.8", future = 1)`:        `orch.mod.star:1:30: module has no parameter "future"`,
-		`module("acme", ops = ["mirror"])`:                "acme needs r.mirror, which this orch v0.8.2 doesn't have",
-		`module("acme", orch = "0.8", ops = ["traffic"])`: "",
+		`module("acme", version = "1.4.0", orch = "0.9.0")`: "acme needs orch 0.9.0 or newer, and this is orch 0.8.2",
+		`module("acme", orch = "0.9.0", future = 1)`:        "acme needs orch 0.9.0 or newer, and this is orch 0.8.2",
+		`module("acme", orch = "0.8", future = 1)`:          `orch.mod.star:1:30: module has no parameter "future"`,
+		`module("acme", ops = ["mirror"])`:                  "acme needs r.mirror, which this orch v0.8.2 doesn't have",
+		`module("acme", orch = "0.8", ops = ["traffic"])`:   "",
 	} {
 		write(t, dir, map[string]string{
 			"orch.mod.star": `package("acme")`, "x.star": "load('@acme//a.star', 'a')\nstack(a)",
@@ -86,9 +86,9 @@ func TestPackagesNeedOrch(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", module, err, want)
 		}
 	}
-	write(t, dir, map[string]string{"orch.mod.star": `module("shop", orch = "0.9")`, "x.star": "stack('s')"})
+	write(t, dir, map[string]string{"orch.mod.star": `module("shop", orch = "0.9.0")`, "x.star": "stack('s')"})
 	_, err := Eval(t.Context(), o)
-	if err == nil || !strings.Contains(err.Error(), "shop needs orch 0.9 or newer, and this is orch 0.8.2") {
+	if err == nil || !strings.Contains(err.Error(), "shop needs orch 0.9.0 or newer, and this is orch 0.8.2") {
 		t.Errorf("a root that needs a newer orch: %v", err)
 	}
 }

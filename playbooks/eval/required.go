@@ -23,7 +23,15 @@ func (e *evaluation) includeRequirements() error {
 		if err != nil {
 			continue // the file is optional
 		}
-		if f, _ := packages.Parse(id, text); f != nil && f.Module.Orch != "" {
+		switch f, _ := packages.Parse(id, text); {
+		case f == nil || f.Module.Orch == "":
+		case f.Module.Orch == packages.ExampleOrch: // engines of 0.1.0 would refuse the bundle
+			e.warnings = append(e.warnings, Diagnostic{
+				Severity: "warning", File: id,
+				Message: `orch = "0.9" is ignored, because an early manual showed it as an example`,
+				Hint:    `write the oldest version that the module works with, such as "0.1"`,
+			})
+		default:
 			if _, err := e.get(id); err != nil {
 				return err
 			}

@@ -133,8 +133,8 @@ func TestHostCheck(t *testing.T) {
 		m       packages.Module
 		want    string
 	}{
-		{"v0.8.2", packages.Module{Name: "acme", Orch: "0.9"}, "acme 1.4.0 needs orch 0.9 or newer, and this"},
-		{"0.8.2+abcdef0.modified", packages.Module{Orch: "0.9"}, "this is orch 0.8.2"},
+		{"v0.8.2", packages.Module{Name: "acme", Orch: "0.10"}, "acme 1.4.0 needs orch 0.10 or newer, and this"},
+		{"0.8.2+abcdef0.modified", packages.Module{Orch: "0.10"}, "this is orch 0.8.2"},
 		{"0.9.0+abcdef0", packages.Module{Orch: "0.9"}, ""},
 		{"v0.10.0", packages.Module{Orch: "0.9.1"}, ""},
 		{"dev", packages.Module{Orch: "0.9"}, ""},

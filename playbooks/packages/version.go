@@ -57,6 +57,10 @@ type Host struct {
 
 var hostRelease = regexp.MustCompile(`^v?(\d+\.\d+\.\d+(?:-[0-9A-Za-z.-]+)?)(?:\+.*)?$`)
 
+// ExampleOrch is the version that the manual showed in module() before orch had versions. Files that copied it run on
+// any orch, so it isn't enforced; "0.9.0" is.
+const ExampleOrch = "0.9"
+
 // Check returns an error if the package needs a newer orch. name is that of the package in the error. If the module has
 // a name, the error recommends an older version of it.
 func (h Host) Check(name string, m Module) error {
@@ -64,7 +68,8 @@ func (h Host) Check(name string, m Module) error {
 	if m.Name == "" {
 		upgrade = "upgrade orch"
 	}
-	if v := hostRelease.FindStringSubmatch(h.Version); v != nil && m.Orch != "" && Compare(v[1], m.Orch) < 0 {
+	v := hostRelease.FindStringSubmatch(h.Version)
+	if v != nil && m.Orch != "" && m.Orch != ExampleOrch && Compare(v[1], m.Orch) < 0 {
 		return fmt.Errorf("%s needs orch %s or newer, and this is orch %s: %s", name, m.Orch, v[1], upgrade)
 	}
 	for _, op := range m.Ops {

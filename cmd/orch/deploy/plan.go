@@ -203,7 +203,7 @@ func planFor(
 	}
 	res, err := client.Plan(ctx, connect.NewRequest(request))
 	if err != nil {
-		return nil, "", applyError(err)
+		return nil, "", applyError(ctx, client, err)
 	}
 	for _, w := range r.Further(res.Msg.Plan.Warnings) { // Evaluate has printed the others
 		fmt.Fprintln(cmd.ErrOrStderr(), w)

@@ -207,7 +207,7 @@ func (o *runOptions) deploy(
 		applied, err = apply(ctx, client, request)
 	}
 	if err != nil {
-		return applyError(err)
+		return applyError(ctx, client, err)
 	}
 	progress := render.NewProgress(cmd.OutOrStdout(), o.output)
 	progress.Ephemeral, progress.Place = ephemeral, cli.Place(cmd)
@@ -247,12 +247,4 @@ func apply(
 			"`orch stack ls` shows whether it has the release")
 	}
 	return r, err
-}
-
-// applyError returns err with exit code 2 if the engine found the playbook invalid, as for errors that are found here.
-func applyError(err error) error {
-	if connect.CodeOf(err) == connect.CodeInvalidArgument {
-		return cli.Exit(2, clients.Explain(err))
-	}
-	return err
 }

@@ -117,7 +117,7 @@ func runOnce(cmd *cobra.Command, p *compose.Playbook, path, job string) error {
 		if strings.Contains(clients.Explain(err), "memory_limit") {
 			fmt.Fprintln(cmd.ErrOrStderr(), "With this command, --limit-memory sets memory_limit.")
 		}
-		return applyError(err)
+		return applyError(ctx, client, err)
 	}
 	run, err := followFirst(cmd, client, job)
 	if connect.CodeOf(err) == connect.CodeNotFound {
