@@ -28,7 +28,8 @@ var running = []Param{
 		Doc: "CPU and memory reservations and limits: resources()."},
 	{Name: "constraints", Kind: list(constraintKind), Default: "[]",
 		Doc: `Conditions that a node must all meet, such as "node.labels.disk == ssd". Other operators: !=, >=, in ` +
-			"(a, b), or. Keys: node.id, node.hostname, node.role, node.os, node.arch, node.labels.NAME."},
+			"(a, b), or. Keys: node.id, node.name (or node.hostname), node.role, node.os, node.arch, " +
+			"node.labels.NAME."},
 	{Name: "sidecars", Kind: list(kindOf("sidecar")), Default: "[]",
 		Doc: "Helper programs that run in each task: sidecar()."},
 	{Name: "near", Kind: nearKind, Default: "None",

@@ -43,8 +43,8 @@ func parseTerm(s string) (term, error) {
 		t := term{key: strings.TrimSpace(key), op: strings.TrimSpace(op)}
 		value = strings.TrimSpace(value)
 		if !validKey(t.key) {
-			return t, fmt.Errorf(
-				"%q is not one of node.id, node.hostname, node.role, node.os, node.arch, node.labels.NAME", t.key)
+			return t, fmt.Errorf("%q is not one of node.id, node.name, node.hostname, node.role, node.os, node.arch, "+
+				"node.labels.NAME", t.key)
 		}
 		switch t.op {
 		case "in":
@@ -82,7 +82,7 @@ func parseTerm(s string) (term, error) {
 
 func validKey(k string) bool {
 	switch k {
-	case "node.id", "node.hostname", "node.role", "node.os", "node.arch":
+	case "node.id", "node.name", "node.hostname", "node.role", "node.os", "node.arch":
 		return true
 	}
 	label, ok := strings.CutPrefix(k, "node.labels.")
@@ -161,7 +161,7 @@ func NodeValue(n *api.Node, key string) string {
 	switch key {
 	case "node.id":
 		return n.Id
-	case "node.hostname":
+	case "node.name", "node.hostname":
 		return n.Name
 	case "node.role":
 		return n.Role
@@ -171,4 +171,12 @@ func NodeValue(n *api.Node, key string) string {
 		return n.GetFacts().GetArch()
 	}
 	return n.Labels[strings.TrimPrefix(key, "node.labels.")]
+}
+
+// UsesNodeName reports whether a placement has the key node.name.
+func UsesNodeName(p *api.Placement) bool {
+	return slices.Contains(p.GetSpread(), "node.name") || slices.ContainsFunc(p.GetConstraints(), func(s string) bool {
+		c, _ := ParseConstraint(s) // validation reports an invalid one
+		return slices.ContainsFunc(c.terms, func(t term) bool { return t.key == "node.name" })
+	})
 }

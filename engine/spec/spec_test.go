@@ -23,6 +23,8 @@ func TestConstraints(t *testing.T) {
 		Facts: &api.NodeFacts{Os: "linux", Arch: "arm64"}}
 	for text, want := range map[string]bool{
 		"node.id == n1":                              true,
+		"node.name == alpha":                         true,
+		"node.name in (beta, gamma)":                 false,
 		"node.hostname==ALPHA":                       true,
 		"node.hostname != alpha":                     false,
 		"node.role == engine":                        false,

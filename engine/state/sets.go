@@ -43,6 +43,8 @@ var (
 			return j.GetSchedule() != "" && !cron.IsNumeric(j.Schedule)
 		}),
 		commandSecrets,
+		// They would find no node for the tasks.
+		valueSince(12, "node.name", spec.UsesNodeName),
 	}
 
 	// agentValues has what older agents would get wrong.

@@ -111,7 +111,7 @@ func contextImport() *cobra.Command {
 	return &cobra.Command{
 		Use: "import NAME FILE", Short: "Add a context that an admin created with `orch operator add`",
 		Long: "Save a file from `orch operator add`, or base64 of it, as a context. If FILE is\n" +
-			"-, it is read from standard input.",
+			"-, it is read from standard input. To select it, run `orch context use NAME`.",
 		Args: cli.Exactly("a name", "a file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := importedContext(cmd, args[1])
@@ -138,7 +138,11 @@ func importedContext(cmd *cobra.Command, file string) (*clients.Context, error) 
 // saveContext saves a context under the name that the operator chose.
 func saveContext(cmd *cobra.Command, name string, c *clients.Context) error {
 	err := clients.WriteContext(name, c)
-	return cli.Report(cmd, err, "Context %s is saved: `orch context use %s` makes it the default.", name, name)
+	if current, _ := clients.CurrentContext(); current == name { // with an error, no context is selected
+		return cli.Report(cmd, err, "Context %s is saved, and commands already use it.", name)
+	}
+	return cli.Report(cmd, err, "Context %[1]s is saved, but not selected, so commands don't use it yet.\n"+
+		"Select it with `orch context use %[1]s`, or pass --context %[1]s to a command.", name)
 }
 
 func contextRm() *cobra.Command {
