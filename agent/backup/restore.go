@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ func (n *Node) restore(ctx context.Context, o *api.BackupOrder, progress progres
 		return nil, err
 	}
 	defer space.Close()
-	if err := n.checkNotHidden(o.Run, o.Run.Backup.GetSpec().GetService()); err != nil {
+	if err := n.checkNotHidden(o.Run, cmp.Or(o.Loader.GetService(), o.Run.Backup.GetSpec().GetService())); err != nil {
 		return nil, err
 	}
 	folder, mark, err := n.claimIncoming(ctx, o.Run)
@@ -84,16 +85,16 @@ func (n *Node) fill(
 	b, repo := o.Run.Backup, n.repositoryOf(o)
 	repo.RepairsIndex = o.Run.Kind != api.RunVerify // a volume that is lost gets no backup that would
 	if b.GetSpec().GetConsistency() == api.ConsistencyDump {
-		return (&loader{o, repo, space, dataOf(o.Run, folder), progress}).run(ctx)
+		return (&loader{o, repo, space, dataOf(o, folder), progress}).run(ctx)
 	}
 	progress("restoring", 0, b.Size)
 	advance := func(p restic.Progress) { progress("restoring", min(p.Done, b.Size), b.Size) }
 	return restoreFiles(ctx, repo, b, folder, advance)
 }
 
-// dataOf returns a folder as the data of the volume whose backup a run restores.
-func dataOf(run *api.BackupRun, folder string) scratch.Data {
-	return scratch.Data{Volume: (&api.Volume{Id: run.Subject}).Name(), Folder: folder}
+// dataOf returns a folder as the data of the volume that the tasks of an order mount.
+func dataOf(o *api.BackupOrder, folder string) scratch.Data {
+	return scratch.Data{Volume: cmp.Or(o.LoaderVolume, (&api.Volume{Id: o.Run.Subject}).Name()), Folder: folder}
 }
 
 // syncPause is the time between two syncs while a folder is being filled.

@@ -48,6 +48,19 @@ func (h *host) expect(o *api.BackupOrder, generation uint64) string {
 	return folder
 }
 
+func TestLoadIntoAVolumeWithAnotherName(t *testing.T) {
+	t.Parallel()
+	h := newHost(t, nil)
+	h.startTask()
+	b := h.backUp(&api.BackupSpec{Consistency: api.ConsistencyDump, Dump: sh("echo rows")})
+	o := h.reading(api.RunRestore, b, `cat >"$ORCH_MOUNT_NEW/loaded"`)
+	o.Loader.Spec.Mounts = append(o.Loader.Spec.Mounts, &api.Mount{Type: api.MountVolume, Source: "new", Target: "/new"})
+	o.LoaderVolume = "new"
+	folder := h.expect(o, 1)
+	h.succeeds(o)
+	require.FileExists(t, filepath.Join(folder, "loaded"))
+}
+
 // verdict checks why a verification fails, whether that refutes the backup, and that it leaves nothing.
 func (h *host) verdict(o *api.BackupOrder, refuted bool, reason string) {
 	h.Helper()

@@ -25,7 +25,7 @@ func (n *Node) verify(ctx context.Context, o *api.BackupOrder, progress progress
 		}
 		note := func(text string) { progress(text, 0, 0) } // the backup's size says nothing about the job
 		note("starting job " + o.Job.Service)
-		job, err := space.Start(ctx, o.Job, dataOf(o.Run, space.Data()), note)
+		job, err := space.Start(ctx, o.Job, dataOf(o, space.Data()), note)
 		if err != nil {
 			return fmt.Errorf("cannot start job %s: %w", o.Job.Service, err)
 		}

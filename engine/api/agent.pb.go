@@ -3007,10 +3007,11 @@ type BackupOrder struct {
 	Repository *BackupRepository      `protobuf:"bytes,2,opt,name=repository,proto3" json:"repository,omitempty"` // unset for a snapshot
 	// verify, restore of a dump: the service's task, without networks and other data, in which the dump is loaded.
 	Loader        *Assignment          `protobuf:"bytes,3,opt,name=loader,proto3" json:"loader,omitempty"`
-	Job           *Assignment          `protobuf:"bytes,4,opt,name=job,proto3" json:"job,omitempty"`                                 // verify: likewise, the job that checks the data
-	Error         string               `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`                             // why the engine can't provide these; the node reports it as the run's error
-	Load          []string             `protobuf:"bytes,6,rep,name=load,proto3" json:"load,omitempty"`                               // the command that reads the dump in the loader; see its secret_values
-	JobTimeout    *durationpb.Duration `protobuf:"bytes,7,opt,name=job_timeout,json=jobTimeout,proto3" json:"job_timeout,omitempty"` // unset: only the run's deadline limits the job
+	Job           *Assignment          `protobuf:"bytes,4,opt,name=job,proto3" json:"job,omitempty"`                                       // verify: likewise, the job that checks the data
+	Error         string               `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`                                   // why the engine can't provide these; the node reports it as the run's error
+	Load          []string             `protobuf:"bytes,6,rep,name=load,proto3" json:"load,omitempty"`                                     // the command that reads the dump in the loader; see its secret_values
+	JobTimeout    *durationpb.Duration `protobuf:"bytes,7,opt,name=job_timeout,json=jobTimeout,proto3" json:"job_timeout,omitempty"`       // unset: only the run's deadline limits the job
+	LoaderVolume  string               `protobuf:"bytes,8,opt,name=loader_volume,json=loaderVolume,proto3" json:"loader_volume,omitempty"` // name of the loader's volume that gets the dump; empty: as in the subject
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3092,6 +3093,13 @@ func (x *BackupOrder) GetJobTimeout() *durationpb.Duration {
 		return x.JobTimeout
 	}
 	return nil
+}
+
+func (x *BackupOrder) GetLoaderVolume() string {
+	if x != nil {
+		return x.LoaderVolume
+	}
+	return ""
 }
 
 // ImageQuery resolves an image's tag to a digest.
@@ -5387,7 +5395,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04work\x18\x04 \x03(\v2\x13.orch.v1.VolumeWorkB\x04\x88\xb5\x18\vR\x04work\"^\n" +
 	"\fBackupOrders\x12\x1a\n" +
 	"\x05index\x18\x01 \x01(\x04B\x04\x88\xb5\x18\vR\x05index\x122\n" +
-	"\x06orders\x18\x02 \x03(\v2\x14.orch.v1.BackupOrderB\x04\x88\xb5\x18\vR\x06orders\"\xd2\x02\n" +
+	"\x06orders\x18\x02 \x03(\v2\x14.orch.v1.BackupOrderB\x04\x88\xb5\x18\vR\x06orders\"\xfd\x02\n" +
 	"\vBackupOrder\x12*\n" +
 	"\x03run\x18\x01 \x01(\v2\x12.orch.v1.BackupRunB\x04\x88\xb5\x18\vR\x03run\x12?\n" +
 	"\n" +
@@ -5398,7 +5406,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x05error\x12\x18\n" +
 	"\x04load\x18\x06 \x03(\tB\x04\x88\xb5\x18\vR\x04load\x12@\n" +
 	"\vjob_timeout\x18\a \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\n" +
-	"jobTimeout\"\xde\x01\n" +
+	"jobTimeout\x12)\n" +
+	"\rloader_volume\x18\b \x01(\tB\x04\x88\xb5\x18\fR\floaderVolume\"\xde\x01\n" +
 	"\n" +
 	"ImageQuery\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x12\n" +

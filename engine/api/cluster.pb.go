@@ -1166,6 +1166,7 @@ type ApplyRequest struct {
 	// If a service would start without its data (DetachedData.starts_empty), nothing is changed. A client that only sets
 	// `confirm` also finds the reasons in `reverts`.
 	GuardData     bool `protobuf:"varint,15,opt,name=guard_data,json=guardData,proto3" json:"guard_data,omitempty"`
+	NoStart       bool `protobuf:"varint,16,opt,name=no_start,json=noStart,proto3" json:"no_start,omitempty"` // the stack must be new or stopped, and is left stopped; engines before command set 12 ignore it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1294,6 +1295,13 @@ func (x *ApplyRequest) GetSource() *Source {
 func (x *ApplyRequest) GetGuardData() bool {
 	if x != nil {
 		return x.GuardData
+	}
+	return false
+}
+
+func (x *ApplyRequest) GetNoStart() bool {
+	if x != nil {
+		return x.NoStart
 	}
 	return false
 }
@@ -4036,6 +4044,8 @@ type RestoredVolume struct {
 	Backup *Backup                `protobuf:"bytes,2,opt,name=backup,proto3" json:"backup,omitempty"`
 	// What was written between the backup and this time is dropped; unset: the volume has no data yet.
 	WrittenUntil  *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=written_until,json=writtenUntil,proto3" json:"written_until,omitempty"`
+	Loader        string                 `protobuf:"bytes,4,opt,name=loader,proto3" json:"loader,omitempty"`                              // id of the service that loads a dump
+	LoaderImage   string                 `protobuf:"bytes,5,opt,name=loader_image,json=loaderImage,proto3" json:"loader_image,omitempty"` // empty for a process
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4089,6 +4099,20 @@ func (x *RestoredVolume) GetWrittenUntil() *timestamppb.Timestamp {
 		return x.WrittenUntil
 	}
 	return nil
+}
+
+func (x *RestoredVolume) GetLoader() string {
+	if x != nil {
+		return x.Loader
+	}
+	return ""
+}
+
+func (x *RestoredVolume) GetLoaderImage() string {
+	if x != nil {
+		return x.LoaderImage
+	}
+	return ""
 }
 
 type WatchVolumeOperationRequest struct {
@@ -11338,7 +11362,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\breplaces\x18\x04 \x01(\tR\breplaces\x12\x19\n" +
 	"\bhold_why\x18\x05 \x01(\tR\aholdWhy\x12\x1f\n" +
 	"\vawaits_data\x18\x06 \x01(\bR\n" +
-	"awaitsData\"\xe9\x03\n" +
+	"awaitsData\"\x84\x04\n" +
 	"\fApplyRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
@@ -11356,7 +11380,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06builds\x18\f \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\x12'\n" +
 	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x1d\n" +
 	"\n" +
-	"guard_data\x18\x0f \x01(\bR\tguardData\"\xe9\x04\n" +
+	"guard_data\x18\x0f \x01(\bR\tguardData\x12\x19\n" +
+	"\bno_start\x18\x10 \x01(\bR\anoStart\"\xe9\x04\n" +
 	"\rApplyResponse\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -11605,11 +11630,13 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\rVolumeRestore\x12'\n" +
 	"\x04move\x18\x01 \x01(\v2\x13.orch.v1.VolumeMoveR\x04move\x121\n" +
 	"\avolumes\x18\x02 \x03(\v2\x17.orch.v1.RestoredVolumeR\avolumes\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x8a\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xc5\x01\n" +
 	"\x0eRestoredVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12'\n" +
 	"\x06backup\x18\x02 \x01(\v2\x0f.orch.v1.BackupR\x06backup\x12?\n" +
-	"\rwritten_until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\fwrittenUntil\";\n" +
+	"\rwritten_until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\fwrittenUntil\x12\x16\n" +
+	"\x06loader\x18\x04 \x01(\tR\x06loader\x12!\n" +
+	"\floader_image\x18\x05 \x01(\tR\vloaderImage\";\n" +
 	"\x1bWatchVolumeOperationRequest\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\"\xe1\x01\n" +
 	"\x15VolumeOperationStatus\x12)\n" +

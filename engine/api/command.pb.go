@@ -1695,7 +1695,7 @@ type PutRelease struct {
 	Versions      map[string]string      `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // service name -> hash of its task
 	Secrets       []*SecretValue         `protobuf:"bytes,4,rep,name=secrets,proto3" json:"secrets,omitempty"`                                                                             // new values that come with this release
 	BaseRelease   uint64                 `protobuf:"varint,5,opt,name=base_release,json=baseRelease,proto3" json:"base_release,omitempty"`                                                 // the stack's newest when this one was evaluated; refused if there is a newer one
-	KeepStopped   bool                   `protobuf:"varint,6,opt,name=keep_stopped,json=keepStopped,proto3" json:"keep_stopped,omitempty"`                                                 // a stopped stack stays stopped
+	KeepStopped   bool                   `protobuf:"varint,6,opt,name=keep_stopped,json=keepStopped,proto3" json:"keep_stopped,omitempty"`                                                 // a stopped stack stays stopped; since set 12, a new one is created stopped
 	Volumes       *ChangeVolumes         `protobuf:"bytes,7,opt,name=volumes,proto3" json:"volumes,omitempty"`                                                                             // of a rollback that takes data back; if it is refused, so is the release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -10,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/volume/operation"
 )
@@ -67,8 +68,16 @@ func RestoreUnlisted(
 	out := &Restoration{Started: started}
 	for i, row := range started.Rows {
 		b := started.Runs[i].Backup
-		out.Volumes = append(out.Volumes,
-			&api.RestoredVolume{Id: row.Id, Backup: b, WrittenUntil: writtenUntil(v, row, now)})
+		restored := &api.RestoredVolume{Id: row.Id, Backup: b, WrittenUntil: writtenUntil(v, row, now)}
+		if l, err := v.LoaderOf(started.Runs[i]); err == nil && isDump(b) {
+			restored.Loader, restored.LoaderImage = l.Service.Id, spec.ShortImage(l.Service.Spec.Task.Image)
+			if l.Volume != row.Id {
+				out.Warnings = append(out.Warnings, fmt.Sprintf("no service of %s is known to load this dump, so the "+
+					"data gets the format and the passwords of %s; to use another service, first deploy it with this "+
+					"volume and a dump as its backup, using `orch deploy --no-start`", row.Id, l.Service.Id))
+			}
+		}
+		out.Volumes = append(out.Volumes, restored)
 		out.Warnings = append(out.Warnings, warningsAbout(v, row, b)...)
 		out.Warnings = append(out.Warnings, skippedFor(v, r, b)...)
 	}

@@ -59,7 +59,7 @@ func (d *Dispatcher) backupOrder(v state.View, run *api.BackupRun, t *api.Backup
 	}
 	if dump := run.Spec.GetDump(); len(dump) > 0 {
 		o.Run = proto.CloneOf(run)
-		o.Run.Spec.Dump = currentPreset(dump)
+		o.Run.Spec.Dump = currentPreset(dump, false)
 	}
 	var err error
 	if o.Repository, err = d.Repository(t, run.Subject); err != nil {

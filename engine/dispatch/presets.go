@@ -18,15 +18,16 @@ var (
 
 // currentPreset returns a command with the current script in place of one that postgres_dump() of @orch//database.star
 // declares. Those are stored in releases and backups, so a correction in the library would change the plan of every
-// playbook that uses them, and wouldn't reach a cluster that is restored from an older state.
-func currentPreset(command []string) []string {
+// playbook that uses them, and wouldn't reach a cluster that is restored from an older state. With keepPasswords, a load
+// leaves roles the passwords that its task has given them.
+func currentPreset(command []string, keepPasswords bool) []string {
 	command = slices.Clone(command)
 	for i, word := range command {
 		switch fmt.Sprintf("%x", sha256.Sum256([]byte(word))) {
 		case "683353a80f877b924e81c1febd78f90b343038b55fdb5c769b5d2d4349c15c43":
 			command[i] = postgresClient + postgresDump
 		case "ad9dbb39c2ee0d066a581027c346bacc661f33df66107cf908986d9b05617175":
-			command[i] = postgresClient + postgresLoad
+			command[i] = fmt.Sprintf("KEEP_PASSWORDS=%t\n", keepPasswords) + postgresClient + postgresLoad
 		}
 	}
 	return command

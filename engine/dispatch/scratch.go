@@ -1,10 +1,8 @@
 package dispatch
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -16,33 +14,19 @@ import (
 )
 
 // addScratchTasks fills in the loader and the job of an order, if its run needs them. They are made of the services as
-// they are now, of the stack that the backup is from. The agent isolates them.
+// they are now. The agent isolates them.
 func (a assigner) addScratchTasks(o *api.BackupOrder) error {
 	run := o.Run
 	if !state.RunsTasks(run) {
 		return nil
 	}
 	stack, volume, _ := strings.Cut(run.Subject, "/")
-	// What the stack declares now comes first, so that a command or a service can be corrected.
-	declared, names := a.declaredBackup(run)
-	name := cmp.Or(declared.GetService(), run.Spec.GetService(), run.Backup.GetSpec().GetService())
-	svc := a.view.Service(stack + "/" + name)
-	isData := func(m *api.Mount) bool { return m.Type == api.MountVolume && names.Fill(m.Source) == volume }
-	names.Service = name
-	i := slices.IndexFunc(svc.GetSpec().GetTask().GetMounts(), isData)
-	if i < 0 || svc.Removed {
-		return fmt.Errorf("backup %s needs the service %q that mounts volume %s, and stack %s has none: deploy a "+
-			"playbook with it, then try again", run.Backup.ShortID(), name, volume, stack)
+	l, err := a.view.LoaderOf(run)
+	if err == nil && run.Backup.GetSpec().GetConsistency() == api.ConsistencyDump {
+		err = a.addLoader(o, l)
 	}
-	var err error
-	if was := run.Backup.GetSpec(); was.GetConsistency() == api.ConsistencyDump {
-		if o.Load = was.Restore; declared.GetConsistency() == api.ConsistencyDump {
-			o.Load = declared.Restore
-		}
-		o.Load = currentPreset(o.Load)
-		if o.Loader, err = a.scratchTask(svc, names); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
 	if run.Kind != api.RunVerify || run.Spec.GetVerify() == "" {
 		return nil
@@ -52,55 +36,37 @@ func (a assigner) addScratchTasks(o *api.BackupOrder) error {
 		return fmt.Errorf("stack %s no longer has the job %q: `orch backup verify %s` uses the one that it has now",
 			stack, run.Spec.Verify, run.Subject)
 	}
-	if o.Job, err = a.scratchTask(job, names); err != nil {
+	if o.Job, err = a.scratchTask(job, l.Names); err != nil {
 		return err
 	}
-	data := &api.Mount{Type: api.MountVolume, Source: volume, Target: svc.Spec.Task.Mounts[i].Target}
+	data := &api.Mount{Type: api.MountVolume, Source: volume, Target: l.Mount.Target}
 	isCovered := func(m *api.Mount) bool { return m.Target == data.Target }
 	o.Job.Spec.Mounts = append(slices.DeleteFunc(o.Job.Spec.Mounts, isCovered), data)
 	o.Job.Volumes, o.JobTimeout = append(o.Job.Volumes, &api.VolumeSpec{Name: volume}), job.Spec.Job.GetTimeout()
 	return nil
 }
 
-// declaredBackup returns how the stack backs up the volume of a run now, or nil; and the values of the placeholders for
-// the tasks that the backup is from, as a volume's name may have some.
-func (a assigner) declaredBackup(run *api.BackupRun) (*api.BackupSpec, api.TaskNames) {
-	stack, volume, _ := strings.Cut(run.Subject, "/")
-	node := a.view.NodeNamed(run.Backup.NodeName)
-	names := api.TaskNames{
-		Node: run.Backup.NodeName, Stack: stack, ID: run.Subject + "#" + run.Id,
-		Label: func(name string) string { return node.GetLabels()[name] },
-	}
-	release := a.view.Release(stack, a.view.Stack(stack).GetRelease()).GetSpec()
-	for _, s := range release.GetServices() {
-		for _, m := range s.Task.GetMounts() {
-			declared := spec.DeclaredVolume(release, m.Source)
-			if m.Type != api.MountVolume || declared == nil {
-				continue
-			}
-			names.Service = s.Name
-			for _, names.Slot = range slotsOf(run.Backup, s) {
-				if names.Fill(m.Source) == volume {
-					return declared.Backup, names
-				}
-			}
-		}
-	}
-	return nil, names
-}
+// knowsLoaderVolume is the command set since which agents obey BackupOrder.loader_volume.
+const knowsLoaderVolume = 12
 
-// slotsOf returns the values of the placeholder for the slot that a backup may be from, the most likely one first.
-func slotsOf(b *api.Backup, s *api.ServiceSpec) (all []string) {
-	if s.Mode == api.ModeGlobal {
-		return []string{b.NodeName}
+// addLoader fills in the task and the command that load the dump of an order.
+func (a assigner) addLoader(o *api.BackupOrder, l *state.Loader) (err error) {
+	from, into := &api.Volume{Id: o.Run.Subject}, &api.Volume{Id: l.Volume}
+	if into.Name() != from.Name() {
+		if a.view.Node(o.Run.NodeId).GetFacts().GetCommandSet() < knowsLoaderVolume {
+			return fmt.Errorf("node %q runs an older orch, which can't load a dump into a volume with another name: "+
+				"`orch upgrade` upgrades it", o.Run.NodeName)
+		}
+		o.LoaderVolume = into.Name()
 	}
-	if _, slot, ok := strings.Cut(b.Copy, "."); ok {
-		all = append(all, slot)
+	// Another service may run as another user than the one who owned the backup's folder.
+	if uid, gid, err := api.Owner(l.Declared.GetOwner()); err == nil && into.Id != from.Id && o.Run.Backup.Root != nil {
+		o.Run = proto.CloneOf(o.Run)
+		o.Run.Backup.Root.Uid, o.Run.Backup.Root.Gid = uint32(uid), uint32(gid)
 	}
-	for i := range max(1, int(s.Replicas)) {
-		all = append(all, strconv.Itoa(i+1))
-	}
-	return all
+	o.Load = currentPreset(l.Command, into.Stack() != from.Stack())
+	o.Loader, err = a.scratchTask(l.Service, l.Names)
+	return err
 }
 
 // scratchTask returns the assignment for a service's task without networks, in which all addresses are its own.

@@ -15,6 +15,7 @@ type Source struct {
 	Bundle     *api.Bundle // with its strategies; nil: they are the library's
 	ParamsJSON string
 	Secrets    []*api.SecretValue // new values that come with it
+	NoStart    bool               // a new or stopped stack is left stopped
 }
 
 // Apply commits a stack as its next release.
@@ -39,7 +40,7 @@ func (w *World) ApplySource(from Source, cause string) (state.Result, error) {
 			BundleHash: from.Bundle.GetHash(), ParamsJson: from.ParamsJSON,
 		},
 		Bundle: from.Bundle, Versions: versions, BaseRelease: w.State.View().Stack(s.Name).GetRelease(),
-		Secrets: from.Secrets,
+		Secrets: from.Secrets, KeepStopped: from.NoStart,
 	}}})
 }
 

@@ -1,12 +1,11 @@
 package state
 
 import (
-	"slices"
-
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
-// RunsTasks reports whether the node of a run starts tasks of the backup's stack: to load a dump, or to verify data.
+// RunsTasks reports whether the node of a run starts scratch tasks: to load a dump, or to verify data.
 func RunsTasks(run *api.BackupRun) bool {
 	isDump := run.Backup.GetSpec().GetConsistency() == api.ConsistencyDump
 	return run.Kind == api.RunRestore && isDump || run.Kind == api.RunVerify && (isDump || run.Spec.GetVerify() != "")
@@ -18,17 +17,11 @@ func (v View) ScratchServices(node string) (all []*api.Service) {
 		if !RunsTasks(run) {
 			continue
 		}
-		stack := api.StackOfSubject(run.Subject)
-		names := []string{run.Spec.GetService(), run.Spec.GetVerify(), run.Backup.GetSpec().GetService()}
-		for _, volume := range v.Release(stack, v.Stack(stack).GetRelease()).GetSpec().GetVolumes() {
-			if api.VolumeID(stack, volume.Name) == run.Subject || api.PerTask(volume.Name) {
-				names = append(names, volume.Backup.GetService())
-			}
+		if l, err := v.LoaderOf(run); err == nil {
+			all = append(all, l.Service)
 		}
-		for _, svc := range v.ServicesOf(stack) {
-			if slices.Contains(names, svc.Name) {
-				all = append(all, svc)
-			}
+		if job := v.Service(spec.ServiceID(api.StackOfSubject(run.Subject), run.Spec.GetVerify())); job != nil {
+			all = append(all, job)
 		}
 	}
 	return all

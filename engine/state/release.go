@@ -22,6 +22,9 @@ const judgesAll = 5
 // and so none of the archived logs.
 const renewsStacks = 12
 
+// CreatesStopped is the command set since which a release can create a stack without starting it.
+const CreatesStopped = 12
+
 // NumberedSince returns the time since which numbers of releases refer to this stack. That is before its creation if it
 // was deployed during its removal, because it then keeps its releases.
 func (v View) NumberedSince(st *api.Stack) time.Time {
@@ -65,7 +68,7 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 	}
 	isNew := st == nil
 	if isNew {
-		st = &api.Stack{Name: r.Stack, CreatedAt: w.now}
+		st = &api.Stack{Name: r.Stack, CreatedAt: w.now, Stopped: p.KeepStopped && w.set >= CreatesStopped}
 	} else {
 		st = proto.CloneOf(st)
 	}

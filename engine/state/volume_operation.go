@@ -42,6 +42,13 @@ func (v View) NeedsSuccessor(op *api.VolumeOperation, id string) bool {
 	return true
 }
 
+// IsUnfilled reports whether a restore has created a row, and hasn't given it data, whether it is still in progress or
+// has ended. No task starts on such a row, as it would be empty.
+func IsUnfilled(row *api.Volume) bool {
+	op := row.GetOperation()
+	return op.GetKind() == api.OperationRestore && !op.Committed() && !row.Exists && len(row.Slots) == 0
+}
+
 // HasBackup reports whether a volume has a backup that can be restored.
 func (v View) HasBackup(id string) bool {
 	return slices.ContainsFunc(list[*api.Backup](v, backupTable, api.BackupKey(id, "")), func(b *api.Backup) bool {

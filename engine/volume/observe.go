@@ -155,7 +155,8 @@ func (e *edit) isNeedless(row *api.Volume, h *api.HostVolume) bool {
 	case state.Pinned:
 		// While its node still lists a former volume that is gone, placement would offer that again and again.
 		listed := func(name string) bool { return spec.ListsVolume(e.view.Node(row.NodeId), name) }
-		return !row.Exists && len(row.Slots) == 0 && !slices.ContainsFunc(row.Formerly, listed)
+		return !row.Exists && len(row.Slots) == 0 && !slices.ContainsFunc(row.Formerly, listed) &&
+			!state.IsUnfilled(row)
 	}
 	return true
 }

@@ -165,7 +165,7 @@ func (l *laptop) edit(step e2e.Step) {
 	previous, _ := os.ReadFile(path) // Edit reports it if a file that must exist doesn't
 	text, err := step.Edit(string(previous))
 	if err != nil {
-		l.Fatalf("tutorial.md:%d: %v", step.Line, err)
+		l.Fatalf("line %d: %v", step.Line, err)
 	}
 	l.write(path, text)
 }

@@ -169,7 +169,7 @@ func (c *cluster) advice(id, text string) (lines []string) {
 func (c *cluster) goodVersion(stack string) string {
 	kept := slices.DeleteFunc(slices.Clone(c.playbooks[stack]), func(f string) bool {
 		return strings.Contains(f, "=") ||
-			slices.Contains([]string{"key", "canary", "needs-shop", "large", "near", "ssd"}, f)
+			slices.Contains([]string{"key", "canary", "needs-shop", "large", "near", "ssd", "--no-start"}, f)
 	})
 	return "deploy " + stack + " " + strings.Join(kept, " ")
 }

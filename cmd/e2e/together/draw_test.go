@@ -116,7 +116,7 @@ var features = []string{
 	"{db|db|db|}", "{sleeps|}", "{db-sleeps|}", "{backup|}", "{canary|||}", "{migrate|||}", "{snapshot|||}",
 	"{report|||}", "{upgrade|||}", "{pauses|||||}", "{large|||}", "{ssd|||||}", "{bind||||}", "{key||||}",
 	"{registry|||||||}", "{port=8001||}", "{host=www||}", "{take-over=STACK|||||||||}", "{--force|||||||}",
-	"{near|||||}", "{global|||||}", "{needs-shop|||||}",
+	"{near|||||}", "{global|||||}", "{needs-shop|||||}", "{--no-start|||||||||||}",
 }
 
 // drawer draws the lines of one case, mostly about what the cluster has.

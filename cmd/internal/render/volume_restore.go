@@ -33,6 +33,9 @@ func RestorePlan(p *api.VolumeRestore) string {
 		text += fmt.Sprintf("  taken   %s (%s ago) on %s, %s\n", b.TakenAt.AsTime().Local().Format(time.DateTime),
 			cli.Ago(b.TakenAt), cmp.Or(b.NodeName, "an unknown node"), bytesize.Format(b.Size))
 		text += "  check   " + checkText(b.Check) + "\n  lost    " + RestoreLoss(v) + "\n"
+		if v.Loader != "" {
+			text += fmt.Sprintf("  loader  %s (%s)\n", v.Loader, term.Line(cmp.Or(v.LoaderImage, "a process")))
+		}
 	}
 	text += RestoreEffect(m)
 	for _, w := range p.Warnings {
@@ -47,6 +50,8 @@ func RestoreEffect(m *api.VolumeMove) string {
 	case volumeop.Of(first.Operation).Fences && !first.Missing:
 		return fmt.Sprintf("orch doesn't wait for the tasks on the old node %s, even with at_most_one: make sure "+
 			"that its host is off.\nIf it returns, it stops them and keeps its data in the trash.\n", m.From)
+	case first.Operation.GetStackStopped():
+		return fmt.Sprintf("The stack stays stopped: `orch stack start %s` starts it afterward.\n", first.Stack())
 	case len(m.Slots) > 0:
 		return fmt.Sprintf("Once the backup has been read, %s will restart on it.\n", strings.Join(m.Slots, ", "))
 	}

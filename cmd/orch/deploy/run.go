@@ -34,6 +34,7 @@ type runOptions struct {
 	yes     bool
 	keep    bool
 	replace bool
+	noStart bool
 	message string
 	source  *api.Source       // of the playbook
 	made    *compose.Playbook // from flags instead of a file of the user; nil: none
@@ -71,6 +72,8 @@ same as ` + "`orch deploy`" + `, whose help explains confirmations, plans and ex
 		"deploy even if nodes have no room for the new tasks, or other stacks need what is removed")
 	cmd.Flags().BoolVar(&o.keep, "keep", false, "start from the stack's current parameters and replica counts")
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "replace a stack that another playbook declared")
+	cmd.Flags().BoolVar(&o.noStart, "no-start", false,
+		"don't start a new or stopped stack, so that you can restore its volumes first")
 	cli.YesFlag(cmd, &o.yes)
 	cmd.Flags().StringVar(&o.plan, "plan", "", "deploy exactly the plan in this `file`")
 	return cmd
@@ -84,6 +87,9 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	if o.plan != "" && path == "" && o.Given() {
 		return cli.Exit(2, "orch: a plan includes its parameters: "+
 			"leave --set, --params and --env out, or plan again with them")
+	}
+	if o.plan != "" && o.noStart {
+		return cli.Exit(2, "orch: a plan starts its stack: leave out --no-start or --plan")
 	}
 	if o.plan != "" && (o.rebuild || o.builders != nil) {
 		return cli.Exit(2, "orch: a plan includes its images: "+
@@ -111,6 +117,9 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	case ctx.Err() != nil:
 		return errNotDeployed
 	case err != nil:
+		return err
+	}
+	if err := o.checkNoStart(ctx, client); err != nil {
 		return err
 	}
 	var builds []*api.BuiltImages
@@ -194,7 +203,7 @@ func (o *runOptions) deploy(
 	if err != nil {
 		return err
 	}
-	request.Force, request.Keep, request.Replace = o.force, o.keep, o.replace
+	request.Force, request.Keep, request.Replace, request.NoStart = o.force, o.keep, o.replace, o.noStart
 	request.Source = withMessage(request.Source, o.message)
 	request.Confirm, request.GuardData = !o.yes && o.plan == "", !o.yes
 	applied, err := apply(ctx, client, request)
@@ -217,6 +226,10 @@ func (o *runOptions) deploy(
 	}
 	progress.Release(applied.Msg)
 	noteUnrecorded(cmd.ErrOrStderr(), request.Source, applied.Msg)
+	if applied.Msg.Stopped {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Stack %s is stopped: `orch stack start %[1]s` starts it.\n", applied.Msg.Stack)
+		return nil
+	}
 	err = render.WatchStack(ctx, client, applied.Msg.Stack, applied.Msg.Release, o.timeout, progress)
 	if err != nil && ephemeral && ctx.Err() == nil { // print all that is known before the cluster ends
 		fmt.Fprintln(cmd.ErrOrStderr(), clients.Explain(err))

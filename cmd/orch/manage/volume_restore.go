@@ -36,6 +36,10 @@ and the old data goes to the trash: ` + "`orch volume undelete`" + ` brings it b
 --as, another volume gets the data, and this one stays as it is. That volume
 doesn't have to be declared yet.
 
+A dump is loaded by the service that mounts the volume that gets it, with that
+service's image, environment and secrets. To fill a new volume before anything
+starts on it, deploy it with ` + "`orch deploy --no-start`" + ` first.
+
 The cluster carries the restore out, so Ctrl-C only stops watching it. The same
 command follows it again. Exits with 0 once the volume's tasks serve again.`,
 		Example: `  orch volume restore shop/data

@@ -62,6 +62,11 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	if d.Release.Source, err = givenSource(req.Source); err != nil {
 		return nil, err
 	}
+	if d.KeepStopped = req.NoStart; req.NoStart {
+		if err := checkNoStart(b.View(), stack.Name); err != nil {
+			return nil, err
+		}
+	}
 	d.Release.CausePhrase = phrase.Run
 	if req.Keep {
 		d.Release.CausePhrase = phrase.RunKeep

@@ -3,6 +3,15 @@ export PGOPTIONS="$PGOPTIONS -c default_transaction_read_only=off" # it override
 await_server
 sql </dev/null 2>/dev/null || sql -d template1 -c 'CREATE DATABASE postgres' </dev/null # an init script may drop it
 
+# A dump from another stack has that stack's passwords. These commands give the task's own back to the roles that remain.
+passwords=
+[ "$KEEP_PASSWORDS" != true ] || passwords=$(
+	sql <<'END'
+SELECT format('SELECT %L FROM pg_roles WHERE rolname = %L %sgexec',
+	format('ALTER ROLE %I PASSWORD %L', rolname, rolpassword), rolname, chr(92)) FROM pg_authid WHERE rolcanlogin;
+END
+)
+
 # This removes what init scripts have created. The dump can't: it drops roles while they still have objects in postgres
 # and template1, fails to drop templates, and doesn't know what was dropped before it was made. Databases that allow no
 # connections stay, as no dump has them.
@@ -34,7 +43,7 @@ script() {
 		"ALTER ROLE \"$PGUSER\" WITH "*) own=$line ;;
 		'\connect '*)
 			printf '%s\n' "$line"
-			cat && printf '%s\n' "CHECKPOINT; $own SELECT 'all is loaded';"
+			cat && printf '%s\n' "CHECKPOINT; $own" "$passwords" "SELECT 'all is loaded';"
 			return
 			;;
 		*) printf '%s\n' "$line" ;;

@@ -74,7 +74,9 @@ func (s *session) apply(t *testing.T, d *datadriven.TestData) error {
 			svc.Update.Monitor = durationpb.New(0)
 		}
 	}
-	r, err := s.ApplySource(simulate.Source{Spec: next, Bundle: s.bundle, Secrets: s.rotated(next)}, "run")
+	r, err := s.ApplySource(simulate.Source{
+		Spec: next, Bundle: s.bundle, Secrets: s.rotated(next), NoStart: d.HasArg("no-start"),
+	}, "run")
 	if err != nil {
 		return err
 	}

@@ -105,7 +105,12 @@ var volumeActions = map[string]simulate.VolumeAction{
 	"abandon": volume.Abandon,
 }
 
-func volumeID(name string) string { return api.VolumeID(stack, name) }
+func volumeID(name string) string {
+	if strings.Index(name, "/") > 0 { // it names its stack
+		return name
+	}
+	return api.VolumeID(stack, name)
+}
 
 // mount adds a volume, or a folder if text starts with a slash, to a service. SLOT and NODE stand for placeholders.
 func mount(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec, text string) {

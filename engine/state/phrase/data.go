@@ -29,6 +29,9 @@ var (
 	VolumeOutdated = with2[string, string]("awaits_outdated_volume",
 		"volume %[1]q on node %[2]q may be outdated: compare the copies in `orch volume ls`, "+
 			"and choose one with `orch volume adopt %[1]s --node NODE`")
+	VolumeUnfilled = with2[string, string]("awaits_unfilled_volume",
+		"volume %[1]q has no data, because its restore didn't finish: run `orch volume restore %[2]s` again, "+
+			"or start on an empty volume with `orch volume rm %[1]s`")
 	VolumePutBack = with3[string, string, string]("awaits_adoption_instead",
 		"volume %[1]q was on node %[2]q, and node %[3]q has one of that name that no cluster owns: "+
 			"use it with `orch volume adopt %[1]s --node %[3]s`")
@@ -55,7 +58,7 @@ func IsAboutData(p *api.Phrase) bool {
 		VolumeMissing("", ""), VolumeOnRemovedNode("", ""), VolumeOnDownNode("", ""), VolumeUnowned("", ""),
 		VolumeOutdated("", ""), VolumePutBack("", "", ""), VolumeAmbiguous("", ""), VolumeSpread("", ""),
 		VolumesApart("", "", "", ""), AwaitsVolumeOperation(""), UnmanagedMissing("", ""),
-		VolumeFormer("", "", ""), Recoverable("", nil),
+		VolumeFormer("", "", ""), Recoverable("", nil), VolumeUnfilled("", ""),
 	}, func(wait *api.Phrase) bool { return wait.Code == p.GetCode() })
 }
 

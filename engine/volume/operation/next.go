@@ -149,7 +149,7 @@ func (r *run) changedStack() *api.Phrase {
 		return phrase.StackReleased(stack.GetRelease())
 	case stack.GetStopped() && !r.op.StackStopped:
 		return phrase.StackStopped
-	case !stack.GetStopped() && r.op.StackStopped:
+	case !stack.GetStopped() && r.op.StackStopped && !state.IsUnfilled(r.rows[0]): // otherwise its tasks wait
 		return phrase.StackStarted
 	}
 	return nil

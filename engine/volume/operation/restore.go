@@ -153,10 +153,6 @@ func checkRestic(n *api.Node) error {
 
 // checkFillable returns why a row can't get the data of a backup on any node, or nil.
 func checkFillable(v state.View, row *api.Volume, b *api.Backup) error {
-	stack, name, _ := strings.Cut(b.Subject, "/")
-	declared := spec.DeclaredVolume(v.Release(stack, v.Stack(stack).GetRelease()).GetSpec(), name)
-	loader := spec.ServiceID(stack, cmp.Or(declared.GetBackup().GetService(), b.Spec.GetService()))
-	isDump, svc := b.Spec.GetConsistency() == api.ConsistencyDump, v.Service(loader)
 	switch {
 	case v.Stack(row.Stack()).GetRemoved():
 		return fmt.Errorf("stack %q is being removed; try again when it is gone", row.Stack())
@@ -167,14 +163,17 @@ func checkFillable(v state.View, row *api.Volume, b *api.Backup) error {
 		return fmt.Errorf("%q belongs to no cluster; run `orch volume adopt %[1]s` first", row.Id)
 	case row.Outdated, v.DeclarationOf(row) == state.Unpinned:
 		return fmt.Errorf("%q %s", row.Id, immovable(v, row))
-	case isDump && (svc == nil || svc.Removed):
-		return fmt.Errorf("backup %s is a dump, which only a task of service %s can load: deploy that service first",
-			b.ShortID(), loader)
-	case isDump && svc.Spec.Task.GetRuntime() != row.Runtime:
-		return fmt.Errorf("backup %s is a dump, which service %s loads in runtime %s, but %q is in runtime %s",
-			b.ShortID(), loader, svc.Spec.Task.GetRuntime(), row.Id, row.Runtime)
+	case b.Spec.GetConsistency() != api.ConsistencyDump:
+		return nil
 	}
-	return nil
+	l, err := v.LoaderOf(&api.BackupRun{
+		Kind: api.RunRestore, Subject: b.Subject, Backup: b, VolumeKey: row.Key(), NodeName: row.NodeName,
+	})
+	if err == nil && l.Service.Spec.Task.GetRuntime() != row.Runtime {
+		return fmt.Errorf("backup %s is a dump, which service %s loads in runtime %s, but %q is in runtime %s",
+			b.ShortID(), l.Service.Id, l.Service.Spec.Task.GetRuntime(), row.Id, row.Runtime)
+	}
+	return err
 }
 
 // beginRestore starts an operation that fills each row of a group from its backup, with a run on the target.

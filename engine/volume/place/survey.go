@@ -126,4 +126,6 @@ func rowOn(rows []*api.Volume, node string) *api.Volume {
 func HoldsData(row *api.Volume) bool { return row.Exists && !row.Empty || isFaulty(row) || row.Busy() }
 
 // isFaulty reports whether no task may start on a row, whatever the state of its node.
-func isFaulty(row *api.Volume) bool { return row.Missing || row.Unowned || row.Outdated }
+func isFaulty(row *api.Volume) bool {
+	return row.Missing || row.Unowned || row.Outdated || state.IsUnfilled(row)
+}

@@ -139,6 +139,12 @@ func Fault(v state.View, row *api.Volume) *api.Phrase {
 		return phrase.UnmanagedMissing(row.Id, node)
 	case row.Missing:
 		return Lost(v, row, phrase.VolumeMissing(row.Id, node))
+	case state.IsUnfilled(row) && row.Busy():
+		return phrase.AwaitsVolumeOperation(row.Id)
+	case state.IsUnfilled(row) && row.Operation.RunSubject == row.Id:
+		return phrase.VolumeUnfilled(row.Id, row.Id)
+	case state.IsUnfilled(row):
+		return phrase.VolumeUnfilled(row.Id, row.Operation.RunSubject+" --as "+row.Id)
 	}
 	return phrase.VolumeOutdated(row.Id, node)
 }

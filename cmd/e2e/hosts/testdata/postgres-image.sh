@@ -8,7 +8,9 @@ chmod 755 "$root"
 data=/var/lib/postgresql/data volume=/var/lib/postgresql/data
 [ "$3" != 18 ] || data=/var/lib/postgresql/${2##*/}/docker volume=/var/lib/postgresql
 programs="$(command -v busybox) $(command -v setpriv) $2/lib/plpgsql.so $2/lib/dict_snowball.so"
-for name in postgres initdb pg_ctl psql pg_dump pg_dumpall; do programs="$programs $2/bin/$name"; done
+for name in postgres initdb pg_ctl psql pg_dump pg_dumpall pg_isready vacuumdb; do
+	programs="$programs $2/bin/$name"
+done
 # shellcheck disable=SC2046,SC2086 # lists of paths without spaces
 cp -RL --parents $programs $(ldd $programs 2>/dev/null | grep -o '/[^ ]* (' | tr -d '(' | sort -u) \
 	"/usr/share/postgresql/${2##*/}" /usr/share/zoneinfo/UTC "$root"
