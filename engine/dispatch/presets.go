@@ -18,8 +18,8 @@ var (
 
 // currentPreset returns a command with the current script in place of one that postgres_dump() of @orch//database.star
 // declares. Those are stored in releases and backups, so a correction in the library would change the plan of every
-// playbook that uses them, and wouldn't reach a cluster that is restored from an older state. With keepPasswords, a load
-// leaves roles the passwords that its task has given them.
+// playbook that uses them, and wouldn't reach a cluster that is restored from an older state. With keepPasswords, a
+// load keeps the passwords that its task has given to roles.
 func currentPreset(command []string, keepPasswords bool) []string {
 	command = slices.Clone(command)
 	for i, word := range command {

@@ -12,7 +12,7 @@ import (
 	"orch/engine/spec"
 )
 
-// Loader is a service with its mount of a volume. A task of it loads a dump into a folder that stands in for the volume.
+// Loader is a service with its mount of a volume. Its task loads a dump into a folder that stands in for the volume.
 type Loader struct {
 	Service  *api.Service
 	Volume   string // id
@@ -22,8 +22,8 @@ type Loader struct {
 	Command  []string        // reads the dump
 }
 
-// LoaderOf returns the loader for a run that RunsTasks. It belongs to the volume that a restore fills, unless no service
-// of that one can load the dump; then it belongs to the volume that the backup is from. What the stacks declare now
+// LoaderOf returns the loader for a run that RunsTasks. It belongs to the volume that a restore fills, unless no
+// service there can load the dump; then it belongs to the volume that the backup is from. What the stacks declare now
 // comes first, so that a command or a service can be corrected.
 func (v View) LoaderOf(run *api.BackupRun) (*Loader, error) {
 	b := run.Backup

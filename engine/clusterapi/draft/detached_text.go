@@ -44,7 +44,7 @@ func (c *mountCheck) describe(x detachment) *api.DetachedData {
 		out.Text += ", and is mounted at " + x.movedTo
 	}
 	if x.startsEmpty {
-		out.Advice = c.advice(x)
+		out.Advice = c.advice(x) + c.dumpAdvice(x)
 	}
 	return out
 }
@@ -68,4 +68,20 @@ func (c *mountCheck) advice(x detachment) string {
 		return "Unless the data is there already, copy it first: " + export + " saves it as an archive."
 	}
 	return "To carry the data over, save it with " + export + ", and run `orch volume import` after you deploy."
+}
+
+// dumpAdvice says how a new volume gets the data from a dump before its service starts, if the old one has dumps.
+func (c *mountCheck) dumpAdvice(x detachment) string {
+	row := x.rows[0]
+	if x.movedTo != "" || spec.DeclaredVolume(c.old, row.Name()).GetBackup().GetConsistency() != api.ConsistencyDump {
+		return ""
+	}
+	for _, m := range x.service.Task.GetMounts() {
+		if c.isManaged(m) && !api.PerTask(m.Source) && spec.Overlap(m.Target, x.target) {
+			return fmt.Sprintf(" To load a dump instead, as for a new major version, back it up, stop the stack, "+
+				"deploy with --no-start, and run `orch volume restore %s --as %s`.",
+				row.Id, api.VolumeID(c.next.Name, m.Source))
+		}
+	}
+	return ""
 }

@@ -3,7 +3,7 @@ export PGOPTIONS="$PGOPTIONS -c default_transaction_read_only=off" # it override
 await_server
 sql </dev/null 2>/dev/null || sql -d template1 -c 'CREATE DATABASE postgres' </dev/null # an init script may drop it
 
-# A dump from another stack has that stack's passwords. These commands give the task's own back to the roles that remain.
+# A dump from another stack has that stack's passwords. These commands restore the task's own to the roles that remain.
 passwords=
 [ "$KEEP_PASSWORDS" != true ] || passwords=$(
 	sql <<'END'
