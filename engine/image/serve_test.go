@@ -16,6 +16,7 @@ func (c *cluster) release(web, db *api.Image) {
 		return &api.ServiceSpec{Name: name, Mode: api.ModeReplicated, Replicas: 1, Task: &api.TaskSpec{
 			Runtime: api.RuntimeDocker, Build: &api.BuildSpec{Context: name},
 			Images: []*api.PlatformImage{{Platform: image.Platform, Id: image.Id}},
+			Mounts: []*api.Mount{{Type: api.MountVolume, Source: name, Target: "/data"}},
 		}}
 	}
 	c.apply(&api.Command{Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
@@ -77,7 +78,7 @@ func TestAWorkerGetsTheImageWithWhichItLoadsADump(t *testing.T) {
 		PutBackupTarget: &api.BackupTarget{Name: "t", Url: "/t", Sealed: []byte("s")},
 	}})
 	c.apply(&api.Command{Kind: &api.Command_ChangeBackups{ChangeBackups: &api.ChangeBackups{PutRuns: []*api.BackupRun{{
-		Subject: "shop/data", Id: "r", Kind: api.RunRestore, Target: "t", NodeId: "w1",
+		Subject: "shop/db", Id: "r", Kind: api.RunRestore, Target: "t", NodeId: "w1",
 		Backup: &api.Backup{Spec: &api.BackupSpec{Consistency: api.ConsistencyDump, Service: "db"}},
 	}}}}})
 	_, err := c.fetch(c.a, "w1", dbLayer.id())
