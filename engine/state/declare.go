@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
@@ -27,6 +29,8 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	pace := PaceOf(r, s.Name)
 	d.overtakes = pace != "" && !d.fresh && !w.Settled(old) && (d.begun || d.stalled || d.sameTarget) ||
 		mayYetKeep(current)
+	d.unstarted = w.set >= retriesFirstRollouts && d.stalled && d.unproven &&
+		!slices.ContainsFunc(w.SlotsOf(id), func(slot *api.Slot) bool { return slot.Version != "" })
 	u := decideUpdate(d)
 	if u.kind == createRow {
 		w.createService(r, old, s, version, stopped)

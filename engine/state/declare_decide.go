@@ -24,6 +24,7 @@ type declaration struct {
 	begun      bool // that rollout has started its first op
 	sameTarget bool // that rollout leads to the declared version
 	stalled    bool // that rollout is halted or has failed
+	unstarted  bool // it is unproven, and no rollout has given any of its slots a version
 	rolledOut  bool // that rollout has succeeded
 	overtakes  bool // its rollout is unfinished, and the release is a rollback or can't know where that will end
 
@@ -57,7 +58,8 @@ type update struct {
 func decideUpdate(d declaration) update {
 	// Declaring a halted or failed version again is how an operator retries it. A release that changes the count
 	// isn't that: `orch scale` would roll out a version that is known to fail [scale_after_a_failure_that_continued].
-	retry := d.stalled && !d.recounted
+	// A service whose first rollout has started no task has nothing to scale, and would wait for ever.
+	retry := d.stalled && (!d.recounted || d.unstarted)
 	switch {
 	case d.fresh && (d.stopped || d.onDemand):
 		// There are no tasks to replace, and a job on demand starts none to wait for [stop_and_start].

@@ -14,6 +14,9 @@ import (
 // retriesFailures is the command set since which a release does so.
 const retriesFailures = 11
 
+// retriesFirstRollouts is the command set since which it also retries a first rollout if it changes the count.
+const retriesFirstRollouts = 12
+
 // isFromPlaybook reports whether `orch run` made a release, and not an operator's change to the one before.
 func isFromPlaybook(r *api.Release) bool {
 	return phrase.CauseOf(r).GetCode() == phrase.Run.Code || keepsCounts(r)
