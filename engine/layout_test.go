@@ -212,7 +212,7 @@ var may = map[string][]string{
 		"engine/backup/target", "engine/control/scale",
 		"engine/security/registry", "engine/security/confine",
 		"engine/control/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
-		"engine/security/grants",
+		"engine/security/grants", "engine/control/console",
 		"engine/image/keep", "engine/backup",
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/control/status",
 		"engine/security/ca", "engine/security/seal", "engine/control/reconcile", "engine/schedule",
@@ -230,6 +230,7 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/simulate",
 		"engine/security/seal", "engine/security/sops", "engine/volume/place", "internal/spelling",
 	},
+	"engine/control/console": {"engine/api", "engine/api/volumeop", "engine/spec", "engine/state", "engine/schedule"},
 	"engine/control/rotate": {
 		"engine/api", "engine/state", "engine/clusterapi/draft", "engine/control/status", "engine/security/seal",
 	},
@@ -421,6 +422,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/image/keep":            nil,
 	"engine/certs":                 nil,
 	"engine/control/rotate":        {"context"}, // package draft takes one
+	"engine/control/console":       nil,
 	"engine/membership/quorum":     nil,
 	"engine/spec/hours":            nil,
 	"engine/spec/cron":             nil,

@@ -14,6 +14,7 @@ import (
 	"orch/engine/certs/dns01"
 	"orch/engine/certs/issuer"
 	"orch/engine/control"
+	"orch/engine/control/console"
 	"orch/engine/control/loop"
 	"orch/engine/control/probe"
 	"orch/engine/control/release"
@@ -91,7 +92,10 @@ func (e *Engine) loops() []loop.Loop {
 		{Name: "the warnings' loop", Run: e.warn},
 		{Name: "the alerts' loop", Run: alerts.Run},
 		{Name: "the autoscaling loop", Run: e.scaling.Run},
-		loop.Steps("the waking of services", scale.Wakes, &api.Service{}, &api.Stack{}, &api.Node{}, &api.BackupRun{}),
+		loop.Steps("the waking of services", scale.Wakes, &api.Service{}, &api.Stack{}, &api.Node{}, &api.BackupRun{},
+			&api.Version{}), // each console has one
+		loop.Steps("the consoles' loop", console.Next,
+			&api.Task{}, &api.Service{}, &api.Stack{}, &api.Node{}, &api.Volume{}, &api.Release{}),
 		{Name: "the prefetching of images", Run: prefetches.Run},
 		{Name: "the backups' loop", Run: e.scheduleBackups},
 		{Name: "the backups of the cluster's state", Run: e.stateBackups().Run},

@@ -13,6 +13,8 @@ type Command struct {
 	User    string   // user[:group]; empty: the task's
 	Workdir string   // empty: the task's
 	Env     []string // NAME=VALUE, besides the task's
+	// SkipEntrypoint makes Argv the whole command line of a console, instead of the arguments of its entrypoint.
+	SkipEntrypoint bool
 	// Stdin is the standard input, or nil. It is closed when the command has ended.
 	Stdin  io.ReadCloser
 	Stdout io.Writer

@@ -19,6 +19,8 @@ type Task struct {
 	Service  string // name in the stack
 	Slot     string // "tick/influxdb.1"
 	Job      bool   // it runs to completion
+	Console  bool   // it runs the command of an operator instead of its own
+	Terminal *Size  // initial size of a console's terminal, or nil
 	Version  string
 	Spec     *api.TaskSpec
 	Files    []*api.TaskFile

@@ -3,6 +3,7 @@
 package tunnel
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -26,6 +27,8 @@ type Tasks interface {
 	Enter(ctx context.Context, task string, c *task.Command) (exit int, err error)
 	// Attach is like Enter, but with the task's own program, which keeps running.
 	Attach(ctx context.Context, task string, c *task.Command) (exit int, err error)
+	// Console is like Enter, but starts the task of a console with the command, and removes it afterwards.
+	Console(ctx context.Context, task string, c *task.Command) (exit int, err error)
 	// Address returns where this node reaches a task, without a port, and the path of the task's network namespace
 	// unless that is the host's.
 	Address(task string) (address, namespace string, err error)
@@ -166,6 +169,11 @@ func (n *Node) do(
 		command := c.command(conn, k.Command)
 		command.Copy = start.Copy
 		exit, err = n.Tasks.Enter(ctx, id, command)
+	case *api.TunnelStart_Console:
+		m := cmp.Or(k.Console.Command, &api.TunnelCommand{})
+		command := c.command(conn, m)
+		command.SkipEntrypoint = k.Console.SkipEntrypoint || len(m.Argv) == 0
+		exit, err = n.Tasks.Console(ctx, id, command)
 	case *api.TunnelStart_Attach:
 		exit, err = n.Tasks.Attach(ctx, id, c.command(conn, &api.TunnelCommand{Stdin: true}))
 	case *api.TunnelStart_Port:

@@ -19,7 +19,9 @@ import (
 // local is the only task of a node, at 127.0.0.1.
 type local struct{}
 
-func (local) Enter(context.Context, string, *task.Command) (int, error)  { return 0, task.ErrEnded }
+func (local) Enter(context.Context, string, *task.Command) (int, error)   { return 0, task.ErrEnded }
+func (local) Console(context.Context, string, *task.Command) (int, error) { return 0, task.ErrEnded }
+
 func (local) Attach(context.Context, string, *task.Command) (int, error) { return 0, task.ErrEnded }
 func (local) Address(string) (address, namespace string, err error)      { return "127.0.0.1", "", nil }
 

@@ -30,6 +30,8 @@ type actor struct {
 	sidecars *sidecars
 	logged   logarchive.Task
 	deadline *deadline // nil: it has none
+	// operator passes the one command of a console to run's goroutine; nil for other tasks.
+	operator chan *consoleRequest
 	// hurry ends unhurried, once a later task waits for the id.
 	unhurried context.Context
 	hurry     context.CancelFunc
@@ -47,20 +49,21 @@ type actor struct {
 	// blockedAtStart is set once its start had to wait: being prepared again is no news then.
 	blockedAtStart bool
 
-	mu        sync.Mutex
-	notBefore time.Time
-	k         task.Knowledge
-	revision  task.Revision   // that the task should have; t.Files are those of its first assignment
-	status    *api.TaskStatus // the last one known; see outage
-	reported  bool            // status is from this agent's own observation
-	attached  bool            // this agent has seen the task run
-	tried     bool            // an agent may have tried to start it
-	idle      bool            // the task was seen not to run, and isn't being started
-	givenUp   bool            // an assignment has said that the task has ended
-	healthy   bool            // the task is ready, apart from its sidecars
-	namespace string
-	processes task.Processes
-	current   context.CancelFunc
+	mu         sync.Mutex
+	notBefore  time.Time
+	k          task.Knowledge
+	revision   task.Revision   // that the task should have; t.Files are those of its first assignment
+	status     *api.TaskStatus // the last one known; see outage
+	reported   bool            // status is from this agent's own observation
+	attached   bool            // this agent has seen the task run
+	tried      bool            // an agent may have tried to start it
+	idle       bool            // the task was seen not to run, and isn't being started
+	givenUp    bool            // an assignment has said that the task has ended
+	healthy    bool            // the task is ready, apart from its sidecars
+	namespace  string
+	processes  task.Processes
+	current    context.CancelFunc
+	stopReason string // of a console
 	// outage changes what is reported of status while the runtime doesn't answer.
 	outage       task.Outage
 	inspectError string // of the latest attempt to observe the task
@@ -74,7 +77,7 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 		ID: as.TaskId, Cluster: w.Cluster, Stack: as.Stack, Service: as.Service, Slot: as.Slot, Version: as.Version,
 		Spec: proto.CloneOf(as.Spec), Files: as.Files, Networks: as.Networks, Volumes: as.Volumes, Labels: as.Labels,
 		SecretEnv: as.SecretEnv, Job: as.Mode == api.ModeJob, Aliases: as.Aliases, Generations: as.Generations,
-		Secrets: as.SecretValues,
+		Secrets: as.SecretValues, Console: as.Console,
 	}
 	w.resolve(t)
 	a := &actor{
@@ -100,6 +103,9 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 	a.tried = a.status.PreparedAt != nil && !as.Hold // the start follows the preparation at once
 	t.Network = task.NetworkOf(t.ID, t.Spec)
 	a.sidecars = w.newSidecars(a, as.Status.GetSidecars())
+	if as.Console {
+		a.operator, a.stopReason = make(chan *consoleRequest), as.StopReason
+	}
 	if as.NotBefore != nil {
 		a.notBefore = as.NotBefore.AsTime()
 	}
@@ -112,6 +118,7 @@ func (a *actor) assign(as *api.Assignment) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if as.Desired > a.k.Desired || as.Drained && !a.k.Drained {
+		a.stopReason = as.StopReason
 		a.k.Desired, a.k.Drained = max(as.Desired, a.k.Desired), as.Drained
 		a.interrupt()
 	}
@@ -166,6 +173,8 @@ const retry = time.Second
 func (a *actor) run(ctx context.Context) {
 	if a.runtime == nil {
 		a.fail(fmt.Sprintf("this node has no runtime %q", a.t.Spec.Runtime))
+	} else if a.t.Console {
+		a.console(ctx)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var attending sync.WaitGroup

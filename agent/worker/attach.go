@@ -54,6 +54,9 @@ func (w *Worker) Attach(ctx context.Context, id string, c *task.Command) (exit i
 	if err != nil {
 		return -1, err
 	}
+	if a.t.Console {
+		return -1, fmt.Errorf("cannot attach to %s: a console belongs to the terminal that opened it", id)
+	}
 	if !a.t.Spec.Stdin {
 		c.Stdin = nil
 	}

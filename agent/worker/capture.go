@@ -25,7 +25,7 @@ func (w *Worker) Wanted(stack, service string) (all []Wanted) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range w.actors {
-		if a.t.Stack != stack || a.t.Service != service {
+		if a.t.Stack != stack || a.t.Service != service || a.t.Console {
 			continue
 		}
 		a.mu.Lock()

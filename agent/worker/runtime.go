@@ -41,6 +41,9 @@ type Runtime interface {
 	// Attach connects the streams of c to the task's own program, until that ends, ctx does, or the operator detaches.
 	// The end of c.Stdin isn't passed on, and a c.Stdout that blocks doesn't block the program for long.
 	Attach(ctx context.Context, id string, c *task.Command) error
+	// Console starts a prepared task with c instead of its command, and calls started once it runs. The output goes
+	// only to c, from its first byte. It returns when the command or ctx ends; Remove then kills what is left.
+	Console(ctx context.Context, t *task.Task, c *task.Command, started func(task.Observed)) (exit int, err error)
 	// Rewrite replaces the content of those of a prepared task's files that have on_change. files are all of them.
 	Rewrite(id string, files []*api.TaskFile) error
 	// Signal sends a signal, such as "SIGHUP", to the first process of a running task.

@@ -48,7 +48,7 @@ var announcers = []struct {
 	{announceIf(hasSettings), []string{"route settings", "cluster log-archive"}},
 	{announceIf(isUpload), []string{"cp"}},
 	// Standard error belongs to the program in the task, so scripts get nothing else there.
-	{announceIf(isWatched), []string{"attach", "exec"}},
+	{announceIf(isWatched), []string{"attach", "console", "exec"}},
 
 	// These change this machine, whichever context is in use.
 	{announceLocal, []string{

@@ -957,6 +957,8 @@ type Assignment struct {
 	Run            uint64                 `protobuf:"varint,26,opt,name=run,proto3" json:"run,omitempty"`
 	// The time until Task.deadline. It is a duration, because the node's clock may differ from the leader's.
 	TimeLeft      *durationpb.Duration `protobuf:"bytes,27,opt,name=time_left,json=timeLeft,proto3" json:"time_left,omitempty"`
+	Console       bool                 `protobuf:"varint,28,opt,name=console,proto3" json:"console,omitempty"`                        // it starts when a tunnel brings its command, and ends with that tunnel
+	StopReason    string               `protobuf:"bytes,29,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"` // consoles only: why `desired` is STOP
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1171,6 +1173,20 @@ func (x *Assignment) GetTimeLeft() *durationpb.Duration {
 		return x.TimeLeft
 	}
 	return nil
+}
+
+func (x *Assignment) GetConsole() bool {
+	if x != nil {
+		return x.Console
+	}
+	return false
+}
+
+func (x *Assignment) GetStopReason() string {
+	if x != nil {
+		return x.StopReason
+	}
+	return ""
 }
 
 // TaskNetwork is a network as one task joins it.
@@ -5160,7 +5176,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12)\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x13.orch.v1.AssignmentR\x05tasks\x12\x18\n" +
 	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x1e\n" +
-	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\xae\n" +
+	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\xf5\n" +
 	"\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
@@ -5194,7 +5210,10 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\rsecret_values\x18\x18 \x03(\v2%.orch.v1.Assignment.SecretValuesEntryB\x04\x88\xb5\x18\vR\fsecretValues\x12N\n" +
 	"\x10stack_created_at\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x0estackCreatedAt\x12\x1a\n" +
 	"\x03run\x18\x1a \x01(\x04B\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x03run\x12@\n" +
-	"\ttime_left\x18\x1b \x01(\v2\x19.google.protobuf.DurationB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\btimeLeft\x1a9\n" +
+	"\ttime_left\x18\x1b \x01(\v2\x19.google.protobuf.DurationB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\btimeLeft\x12\x1e\n" +
+	"\aconsole\x18\x1c \x01(\bB\x04\x88\xb5\x18\fR\aconsole\x12%\n" +
+	"\vstop_reason\x18\x1d \x01(\tB\x04\x88\xb5\x18\fR\n" +
+	"stopReason\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

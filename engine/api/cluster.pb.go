@@ -2274,6 +2274,7 @@ type ListTasksRequest struct {
 	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
 	All           bool                   `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`             // include ended tasks
 	Summaries     bool                   `protobuf:"varint,5,opt,name=summaries,proto3" json:"summaries,omitempty"` // return only those; older engines ignore this
+	Consoles      bool                   `protobuf:"varint,6,opt,name=consoles,proto3" json:"consoles,omitempty"`   // include the tasks of `orch console`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2339,6 +2340,13 @@ func (x *ListTasksRequest) GetAll() bool {
 func (x *ListTasksRequest) GetSummaries() bool {
 	if x != nil {
 		return x.Summaries
+	}
+	return false
+}
+
+func (x *ListTasksRequest) GetConsoles() bool {
+	if x != nil {
+		return x.Consoles
 	}
 	return false
 }
@@ -11479,13 +11487,14 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x13ListReleasesRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"D\n" +
 	"\x14ListReleasesResponse\x12,\n" +
-	"\breleases\x18\x01 \x03(\v2\x10.orch.v1.ReleaseR\breleases\"\x86\x01\n" +
+	"\breleases\x18\x01 \x03(\v2\x10.orch.v1.ReleaseR\breleases\"\xa2\x01\n" +
 	"\x10ListTasksRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x10\n" +
 	"\x03all\x18\x04 \x01(\bR\x03all\x12\x1c\n" +
-	"\tsummaries\x18\x05 \x01(\bR\tsummaries\"\xef\x02\n" +
+	"\tsummaries\x18\x05 \x01(\bR\tsummaries\x12\x1a\n" +
+	"\bconsoles\x18\x06 \x01(\bR\bconsoles\"\xef\x02\n" +
 	"\x11ListTasksResponse\x12#\n" +
 	"\x05tasks\x18\x01 \x03(\v2\r.orch.v1.TaskR\x05tasks\x12H\n" +
 	"\n" +

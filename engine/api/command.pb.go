@@ -78,6 +78,7 @@ type Command struct {
 	//	*Command_RemoveBackupTarget
 	//	*Command_ChangeBackups
 	//	*Command_SetScale
+	//	*Command_StartConsole
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -546,6 +547,15 @@ func (x *Command) GetSetScale() *SetScale {
 	return nil
 }
 
+func (x *Command) GetStartConsole() *StartConsole {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_StartConsole); ok {
+			return x.StartConsole
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -731,6 +741,10 @@ type Command_SetScale struct {
 	SetScale *SetScale `protobuf:"bytes,54,opt,name=set_scale,json=setScale,proto3,oneof"`
 }
 
+type Command_StartConsole struct {
+	StartConsole *StartConsole `protobuf:"bytes,56,opt,name=start_console,json=startConsole,proto3,oneof"`
+}
+
 func (*Command_PutCluster) isCommand_Kind() {}
 
 func (*Command_PutNode) isCommand_Kind() {}
@@ -820,6 +834,8 @@ func (*Command_RemoveBackupTarget) isCommand_Kind() {}
 func (*Command_ChangeBackups) isCommand_Kind() {}
 
 func (*Command_SetScale) isCommand_Kind() {}
+
+func (*Command_StartConsole) isCommand_Kind() {}
 
 // PutSecretRotation starts or advances the rotation of a secret, in one entry with what that step does. It is refused
 // unless the rotation's generation is the stored one (0: there is none), and `expected` is the secret's current value.
@@ -3511,11 +3527,104 @@ func (*Record_Backup) isRecord_Row() {}
 
 func (*Record_BackupRun) isRecord_Row() {}
 
+// StartConsole creates the task of a console, and its version. Changes stop and delete it like any other task.
+type StartConsole struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ServiceId     string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"` // distinguishes the consoles of the service
+	SlotId        string                 `protobuf:"bytes,3,opt,name=slot_id,json=slotId,proto3" json:"slot_id,omitempty"`
+	NodeId        string                 `protobuf:"bytes,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Operator      string                 `protobuf:"bytes,5,opt,name=operator,proto3" json:"operator,omitempty"`
+	Task          *TaskSpec              `protobuf:"bytes,6,opt,name=task,proto3" json:"task,omitempty"`
+	Generations   map[string]uint64      `protobuf:"bytes,7,rep,name=generations,proto3" json:"generations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as in Task
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartConsole) Reset() {
+	*x = StartConsole{}
+	mi := &file_engine_api_command_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartConsole) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartConsole) ProtoMessage() {}
+
+func (x *StartConsole) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_command_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartConsole.ProtoReflect.Descriptor instead.
+func (*StartConsole) Descriptor() ([]byte, []int) {
+	return file_engine_api_command_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *StartConsole) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *StartConsole) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *StartConsole) GetSlotId() string {
+	if x != nil {
+		return x.SlotId
+	}
+	return ""
+}
+
+func (x *StartConsole) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *StartConsole) GetOperator() string {
+	if x != nil {
+		return x.Operator
+	}
+	return ""
+}
+
+func (x *StartConsole) GetTask() *TaskSpec {
+	if x != nil {
+		return x.Task
+	}
+	return nil
+}
+
+func (x *StartConsole) GetGenerations() map[string]uint64 {
+	if x != nil {
+		return x.Generations
+	}
+	return nil
+}
+
 var File_engine_api_command_proto protoreflect.FileDescriptor
 
 const file_engine_api_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\xa5\x17\n" +
+	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\xe9\x17\n" +
 	"\aCommand\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x123\n" +
@@ -3573,7 +3682,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x11put_backup_target\x183 \x01(\v2\x15.orch.v1.BackupTargetB\x04\x88\xb5\x18\vH\x00R\x0fputBackupTarget\x12U\n" +
 	"\x14remove_backup_target\x184 \x01(\v2\x1b.orch.v1.RemoveBackupTargetB\x04\x88\xb5\x18\vH\x00R\x12removeBackupTarget\x12E\n" +
 	"\x0echange_backups\x185 \x01(\v2\x16.orch.v1.ChangeBackupsB\x04\x88\xb5\x18\vH\x00R\rchangeBackups\x126\n" +
-	"\tset_scale\x186 \x01(\v2\x11.orch.v1.SetScaleB\x04\x88\xb5\x18\vH\x00R\bsetScaleB\x06\n" +
+	"\tset_scale\x186 \x01(\v2\x11.orch.v1.SetScaleB\x04\x88\xb5\x18\vH\x00R\bsetScale\x12B\n" +
+	"\rstart_console\x188 \x01(\v2\x15.orch.v1.StartConsoleB\x04\x88\xb5\x18\fH\x00R\fstartConsoleB\x06\n" +
 	"\x04kind\"\xdb\x01\n" +
 	"\x11PutSecretRotation\x129\n" +
 	"\brotation\x18\x01 \x01(\v2\x17.orch.v1.SecretRotationB\x04\x88\xb5\x18\vR\brotation\x12 \n" +
@@ -3802,7 +3912,19 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x06backup\x18' \x01(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vH\x00R\x06backup\x129\n" +
 	"\n" +
 	"backup_run\x18( \x01(\v2\x12.orch.v1.BackupRunB\x04\x88\xb5\x18\vH\x00R\tbackupRunB\x05\n" +
-	"\x03rowB\x15Z\x13orch/engine/api;apib\x06proto3"
+	"\x03row\"\xee\x02\n" +
+	"\fStartConsole\x12#\n" +
+	"\n" +
+	"service_id\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\tserviceId\x12\x1c\n" +
+	"\x06number\x18\x02 \x01(\x04B\x04\x88\xb5\x18\fR\x06number\x12\x1d\n" +
+	"\aslot_id\x18\x03 \x01(\tB\x04\x88\xb5\x18\fR\x06slotId\x12\x1d\n" +
+	"\anode_id\x18\x04 \x01(\tB\x04\x88\xb5\x18\fR\x06nodeId\x12 \n" +
+	"\boperator\x18\x05 \x01(\tB\x04\x88\xb5\x18\fR\boperator\x12+\n" +
+	"\x04task\x18\x06 \x01(\v2\x11.orch.v1.TaskSpecB\x04\x88\xb5\x18\fR\x04task\x12N\n" +
+	"\vgenerations\x18\a \x03(\v2&.orch.v1.StartConsole.GenerationsEntryB\x04\x88\xb5\x18\fR\vgenerations\x1a>\n" +
+	"\x10GenerationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_command_proto_rawDescOnce sync.Once
@@ -3816,7 +3938,7 @@ func file_engine_api_command_proto_rawDescGZIP() []byte {
 	return file_engine_api_command_proto_rawDescData
 }
 
-var file_engine_api_command_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_engine_api_command_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_engine_api_command_proto_goTypes = []any{
 	(*Command)(nil),               // 0: orch.v1.Command
 	(*PutSecretRotation)(nil),     // 1: orch.v1.PutSecretRotation
@@ -3851,191 +3973,197 @@ var file_engine_api_command_proto_goTypes = []any{
 	(*SignalRollout)(nil),         // 30: orch.v1.SignalRollout
 	(*SnapshotHeader)(nil),        // 31: orch.v1.SnapshotHeader
 	(*Record)(nil),                // 32: orch.v1.Record
-	nil,                           // 33: orch.v1.SetNode.LabelsEntry
-	nil,                           // 34: orch.v1.PutRelease.VersionsEntry
-	nil,                           // 35: orch.v1.TaskChange.GenerationsEntry
-	(*timestamppb.Timestamp)(nil), // 36: google.protobuf.Timestamp
-	(*AuditEntry)(nil),            // 37: orch.v1.AuditEntry
-	(*Cluster)(nil),               // 38: orch.v1.Cluster
-	(*Node)(nil),                  // 39: orch.v1.Node
-	(*SecretValue)(nil),           // 40: orch.v1.SecretValue
-	(*JoinToken)(nil),             // 41: orch.v1.JoinToken
-	(*Operator)(nil),              // 42: orch.v1.Operator
-	(*RouteSettings)(nil),         // 43: orch.v1.RouteSettings
-	(*TicketKeys)(nil),            // 44: orch.v1.TicketKeys
-	(*Webhook)(nil),               // 45: orch.v1.Webhook
-	(*LoginSettings)(nil),         // 46: orch.v1.LoginSettings
-	(*ChangeVolumes)(nil),         // 47: orch.v1.ChangeVolumes
-	(*Image)(nil),                 // 48: orch.v1.Image
-	(*RemoveImage)(nil),           // 49: orch.v1.RemoveImage
-	(*RegistryLogin)(nil),         // 50: orch.v1.RegistryLogin
-	(*RemoveRegistryLogin)(nil),   // 51: orch.v1.RemoveRegistryLogin
-	(*PutAllowances)(nil),         // 52: orch.v1.PutAllowances
-	(*CiRule)(nil),                // 53: orch.v1.CiRule
-	(*BackupTarget)(nil),          // 54: orch.v1.BackupTarget
-	(*RemoveBackupTarget)(nil),    // 55: orch.v1.RemoveBackupTarget
-	(*ChangeBackups)(nil),         // 56: orch.v1.ChangeBackups
-	(*SecretRotation)(nil),        // 57: orch.v1.SecretRotation
-	(*Alert)(nil),                 // 58: orch.v1.Alert
-	(*ScaleChange)(nil),           // 59: orch.v1.ScaleChange
-	(*Trust)(nil),                 // 60: orch.v1.Trust
-	(*Lineage)(nil),               // 61: orch.v1.Lineage
-	(*Certificate)(nil),           // 62: orch.v1.Certificate
-	(*Issuer)(nil),                // 63: orch.v1.Issuer
-	(*ReportStatus)(nil),          // 64: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 65: orch.v1.NodeFacts
-	(*Phrase)(nil),                // 66: orch.v1.Phrase
-	(*Release)(nil),               // 67: orch.v1.Release
-	(*Bundle)(nil),                // 68: orch.v1.Bundle
-	(*Slot)(nil),                  // 69: orch.v1.Slot
-	(*Task)(nil),                  // 70: orch.v1.Task
-	(*CiToken)(nil),               // 71: orch.v1.CiToken
-	(*Maintenance)(nil),           // 72: orch.v1.Maintenance
-	(TaskDesired)(0),              // 73: orch.v1.TaskDesired
-	(*Wait)(nil),                  // 74: orch.v1.Wait
-	(*Revision)(nil),              // 75: orch.v1.Revision
-	(*JobRun)(nil),                // 76: orch.v1.JobRun
-	(*Op)(nil),                    // 77: orch.v1.Op
-	(*ReleaseStep)(nil),           // 78: orch.v1.ReleaseStep
-	(*Stack)(nil),                 // 79: orch.v1.Stack
-	(*Service)(nil),               // 80: orch.v1.Service
-	(*Version)(nil),               // 81: orch.v1.Version
-	(*Rollout)(nil),               // 82: orch.v1.Rollout
-	(*Network)(nil),               // 83: orch.v1.Network
-	(*Volume)(nil),                // 84: orch.v1.Volume
-	(*Allowance)(nil),             // 85: orch.v1.Allowance
-	(*Backup)(nil),                // 86: orch.v1.Backup
-	(*BackupRun)(nil),             // 87: orch.v1.BackupRun
+	(*StartConsole)(nil),          // 33: orch.v1.StartConsole
+	nil,                           // 34: orch.v1.SetNode.LabelsEntry
+	nil,                           // 35: orch.v1.PutRelease.VersionsEntry
+	nil,                           // 36: orch.v1.TaskChange.GenerationsEntry
+	nil,                           // 37: orch.v1.StartConsole.GenerationsEntry
+	(*timestamppb.Timestamp)(nil), // 38: google.protobuf.Timestamp
+	(*AuditEntry)(nil),            // 39: orch.v1.AuditEntry
+	(*Cluster)(nil),               // 40: orch.v1.Cluster
+	(*Node)(nil),                  // 41: orch.v1.Node
+	(*SecretValue)(nil),           // 42: orch.v1.SecretValue
+	(*JoinToken)(nil),             // 43: orch.v1.JoinToken
+	(*Operator)(nil),              // 44: orch.v1.Operator
+	(*RouteSettings)(nil),         // 45: orch.v1.RouteSettings
+	(*TicketKeys)(nil),            // 46: orch.v1.TicketKeys
+	(*Webhook)(nil),               // 47: orch.v1.Webhook
+	(*LoginSettings)(nil),         // 48: orch.v1.LoginSettings
+	(*ChangeVolumes)(nil),         // 49: orch.v1.ChangeVolumes
+	(*Image)(nil),                 // 50: orch.v1.Image
+	(*RemoveImage)(nil),           // 51: orch.v1.RemoveImage
+	(*RegistryLogin)(nil),         // 52: orch.v1.RegistryLogin
+	(*RemoveRegistryLogin)(nil),   // 53: orch.v1.RemoveRegistryLogin
+	(*PutAllowances)(nil),         // 54: orch.v1.PutAllowances
+	(*CiRule)(nil),                // 55: orch.v1.CiRule
+	(*BackupTarget)(nil),          // 56: orch.v1.BackupTarget
+	(*RemoveBackupTarget)(nil),    // 57: orch.v1.RemoveBackupTarget
+	(*ChangeBackups)(nil),         // 58: orch.v1.ChangeBackups
+	(*SecretRotation)(nil),        // 59: orch.v1.SecretRotation
+	(*Alert)(nil),                 // 60: orch.v1.Alert
+	(*ScaleChange)(nil),           // 61: orch.v1.ScaleChange
+	(*Trust)(nil),                 // 62: orch.v1.Trust
+	(*Lineage)(nil),               // 63: orch.v1.Lineage
+	(*Certificate)(nil),           // 64: orch.v1.Certificate
+	(*Issuer)(nil),                // 65: orch.v1.Issuer
+	(*ReportStatus)(nil),          // 66: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 67: orch.v1.NodeFacts
+	(*Phrase)(nil),                // 68: orch.v1.Phrase
+	(*Release)(nil),               // 69: orch.v1.Release
+	(*Bundle)(nil),                // 70: orch.v1.Bundle
+	(*Slot)(nil),                  // 71: orch.v1.Slot
+	(*Task)(nil),                  // 72: orch.v1.Task
+	(*CiToken)(nil),               // 73: orch.v1.CiToken
+	(*Maintenance)(nil),           // 74: orch.v1.Maintenance
+	(TaskDesired)(0),              // 75: orch.v1.TaskDesired
+	(*Wait)(nil),                  // 76: orch.v1.Wait
+	(*Revision)(nil),              // 77: orch.v1.Revision
+	(*JobRun)(nil),                // 78: orch.v1.JobRun
+	(*Op)(nil),                    // 79: orch.v1.Op
+	(*ReleaseStep)(nil),           // 80: orch.v1.ReleaseStep
+	(*Stack)(nil),                 // 81: orch.v1.Stack
+	(*Service)(nil),               // 82: orch.v1.Service
+	(*Version)(nil),               // 83: orch.v1.Version
+	(*Rollout)(nil),               // 84: orch.v1.Rollout
+	(*Network)(nil),               // 85: orch.v1.Network
+	(*Volume)(nil),                // 86: orch.v1.Volume
+	(*Allowance)(nil),             // 87: orch.v1.Allowance
+	(*Backup)(nil),                // 88: orch.v1.Backup
+	(*BackupRun)(nil),             // 89: orch.v1.BackupRun
+	(*TaskSpec)(nil),              // 90: orch.v1.TaskSpec
 }
 var file_engine_api_command_proto_depIdxs = []int32{
-	36,  // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
-	37,  // 1: orch.v1.Command.audit:type_name -> orch.v1.AuditEntry
-	38,  // 2: orch.v1.Command.put_cluster:type_name -> orch.v1.Cluster
-	39,  // 3: orch.v1.Command.put_node:type_name -> orch.v1.Node
+	38,  // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
+	39,  // 1: orch.v1.Command.audit:type_name -> orch.v1.AuditEntry
+	40,  // 2: orch.v1.Command.put_cluster:type_name -> orch.v1.Cluster
+	41,  // 3: orch.v1.Command.put_node:type_name -> orch.v1.Node
 	12,  // 4: orch.v1.Command.remove_node:type_name -> orch.v1.RemoveNode
 	14,  // 5: orch.v1.Command.set_node:type_name -> orch.v1.SetNode
 	15,  // 6: orch.v1.Command.put_release:type_name -> orch.v1.PutRelease
 	16,  // 7: orch.v1.Command.set_stack:type_name -> orch.v1.SetStack
 	17,  // 8: orch.v1.Command.changes:type_name -> orch.v1.Changes
 	13,  // 9: orch.v1.Command.reports:type_name -> orch.v1.Reports
-	40,  // 10: orch.v1.Command.put_secret:type_name -> orch.v1.SecretValue
+	42,  // 10: orch.v1.Command.put_secret:type_name -> orch.v1.SecretValue
 	27,  // 11: orch.v1.Command.remove_secret:type_name -> orch.v1.RemoveSecret
 	30,  // 12: orch.v1.Command.signal_rollout:type_name -> orch.v1.SignalRollout
 	7,   // 13: orch.v1.Command.set_cluster:type_name -> orch.v1.SetCluster
-	41,  // 14: orch.v1.Command.put_token:type_name -> orch.v1.JoinToken
+	43,  // 14: orch.v1.Command.put_token:type_name -> orch.v1.JoinToken
 	8,   // 15: orch.v1.Command.remove_tokens:type_name -> orch.v1.RemoveTokens
-	42,  // 16: orch.v1.Command.put_operator:type_name -> orch.v1.Operator
+	44,  // 16: orch.v1.Command.put_operator:type_name -> orch.v1.Operator
 	11,  // 17: orch.v1.Command.remove_operator:type_name -> orch.v1.RemoveOperator
 	9,   // 18: orch.v1.Command.certify:type_name -> orch.v1.Certify
-	43,  // 19: orch.v1.Command.put_route_settings:type_name -> orch.v1.RouteSettings
+	45,  // 19: orch.v1.Command.put_route_settings:type_name -> orch.v1.RouteSettings
 	22,  // 20: orch.v1.Command.set_maintenance:type_name -> orch.v1.SetMaintenance
-	44,  // 21: orch.v1.Command.put_ticket_keys:type_name -> orch.v1.TicketKeys
+	46,  // 21: orch.v1.Command.put_ticket_keys:type_name -> orch.v1.TicketKeys
 	28,  // 22: orch.v1.Command.start_run:type_name -> orch.v1.StartRun
 	29,  // 23: orch.v1.Command.cancel_run:type_name -> orch.v1.CancelRun
-	45,  // 24: orch.v1.Command.put_webhook:type_name -> orch.v1.Webhook
+	47,  // 24: orch.v1.Command.put_webhook:type_name -> orch.v1.Webhook
 	5,   // 25: orch.v1.Command.remove_webhook:type_name -> orch.v1.RemoveWebhook
 	6,   // 26: orch.v1.Command.mark_webhook:type_name -> orch.v1.MarkWebhook
 	4,   // 27: orch.v1.Command.audited:type_name -> orch.v1.Audited
 	2,   // 28: orch.v1.Command.set_alert:type_name -> orch.v1.SetAlert
-	46,  // 29: orch.v1.Command.put_login:type_name -> orch.v1.LoginSettings
+	48,  // 29: orch.v1.Command.put_login:type_name -> orch.v1.LoginSettings
 	10,  // 30: orch.v1.Command.add_operator_key:type_name -> orch.v1.AddOperatorKey
 	1,   // 31: orch.v1.Command.put_secret_rotation:type_name -> orch.v1.PutSecretRotation
-	47,  // 32: orch.v1.Command.change_volumes:type_name -> orch.v1.ChangeVolumes
-	48,  // 33: orch.v1.Command.put_image:type_name -> orch.v1.Image
-	49,  // 34: orch.v1.Command.remove_image:type_name -> orch.v1.RemoveImage
-	50,  // 35: orch.v1.Command.put_registry_login:type_name -> orch.v1.RegistryLogin
-	51,  // 36: orch.v1.Command.remove_registry_login:type_name -> orch.v1.RemoveRegistryLogin
-	52,  // 37: orch.v1.Command.put_allowances:type_name -> orch.v1.PutAllowances
-	53,  // 38: orch.v1.Command.put_ci_rule:type_name -> orch.v1.CiRule
+	49,  // 32: orch.v1.Command.change_volumes:type_name -> orch.v1.ChangeVolumes
+	50,  // 33: orch.v1.Command.put_image:type_name -> orch.v1.Image
+	51,  // 34: orch.v1.Command.remove_image:type_name -> orch.v1.RemoveImage
+	52,  // 35: orch.v1.Command.put_registry_login:type_name -> orch.v1.RegistryLogin
+	53,  // 36: orch.v1.Command.remove_registry_login:type_name -> orch.v1.RemoveRegistryLogin
+	54,  // 37: orch.v1.Command.put_allowances:type_name -> orch.v1.PutAllowances
+	55,  // 38: orch.v1.Command.put_ci_rule:type_name -> orch.v1.CiRule
 	18,  // 39: orch.v1.Command.remove_ci_rule:type_name -> orch.v1.RemoveCiRule
 	19,  // 40: orch.v1.Command.admit_ci:type_name -> orch.v1.AdmitCi
 	21,  // 41: orch.v1.Command.expire_stack:type_name -> orch.v1.ExpireStack
 	20,  // 42: orch.v1.Command.expire_ci:type_name -> orch.v1.ExpireCi
-	54,  // 43: orch.v1.Command.put_backup_target:type_name -> orch.v1.BackupTarget
-	55,  // 44: orch.v1.Command.remove_backup_target:type_name -> orch.v1.RemoveBackupTarget
-	56,  // 45: orch.v1.Command.change_backups:type_name -> orch.v1.ChangeBackups
+	56,  // 43: orch.v1.Command.put_backup_target:type_name -> orch.v1.BackupTarget
+	57,  // 44: orch.v1.Command.remove_backup_target:type_name -> orch.v1.RemoveBackupTarget
+	58,  // 45: orch.v1.Command.change_backups:type_name -> orch.v1.ChangeBackups
 	3,   // 46: orch.v1.Command.set_scale:type_name -> orch.v1.SetScale
-	57,  // 47: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
-	40,  // 48: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
-	15,  // 49: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
-	58,  // 50: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
-	59,  // 51: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
-	60,  // 52: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
-	61,  // 53: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
-	62,  // 54: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
-	63,  // 55: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
-	64,  // 56: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
-	33,  // 57: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
-	65,  // 58: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
-	66,  // 59: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
-	67,  // 60: orch.v1.PutRelease.release:type_name -> orch.v1.Release
-	68,  // 61: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
-	34,  // 62: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
-	40,  // 63: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
-	47,  // 64: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
-	69,  // 65: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
-	70,  // 66: orch.v1.Changes.create:type_name -> orch.v1.Task
-	23,  // 67: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
-	25,  // 68: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
-	24,  // 69: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
-	26,  // 70: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
-	47,  // 71: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
-	56,  // 72: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
-	42,  // 73: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
-	71,  // 74: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
-	53,  // 75: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
-	72,  // 76: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
-	73,  // 77: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
-	74,  // 78: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
-	75,  // 79: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
-	66,  // 80: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
-	66,  // 81: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
-	66,  // 82: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
-	35,  // 83: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
-	76,  // 84: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
-	77,  // 85: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
-	77,  // 86: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
-	69,  // 87: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
-	77,  // 88: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
-	24,  // 89: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
-	66,  // 90: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
-	78,  // 91: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
-	66,  // 92: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
-	38,  // 93: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
-	39,  // 94: orch.v1.Record.node:type_name -> orch.v1.Node
-	79,  // 95: orch.v1.Record.stack:type_name -> orch.v1.Stack
-	67,  // 96: orch.v1.Record.release:type_name -> orch.v1.Release
-	80,  // 97: orch.v1.Record.service:type_name -> orch.v1.Service
-	81,  // 98: orch.v1.Record.version:type_name -> orch.v1.Version
-	69,  // 99: orch.v1.Record.slot:type_name -> orch.v1.Slot
-	70,  // 100: orch.v1.Record.task:type_name -> orch.v1.Task
-	82,  // 101: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
-	40,  // 102: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
-	68,  // 103: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
-	41,  // 104: orch.v1.Record.token:type_name -> orch.v1.JoinToken
-	42,  // 105: orch.v1.Record.operator:type_name -> orch.v1.Operator
-	83,  // 106: orch.v1.Record.network:type_name -> orch.v1.Network
-	43,  // 107: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
-	63,  // 108: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
-	62,  // 109: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
-	44,  // 110: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
-	45,  // 111: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
-	37,  // 112: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
-	57,  // 113: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
-	84,  // 114: orch.v1.Record.volume:type_name -> orch.v1.Volume
-	48,  // 115: orch.v1.Record.image:type_name -> orch.v1.Image
-	50,  // 116: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
-	85,  // 117: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
-	53,  // 118: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
-	71,  // 119: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
-	54,  // 120: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
-	86,  // 121: orch.v1.Record.backup:type_name -> orch.v1.Backup
-	87,  // 122: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
-	123, // [123:123] is the sub-list for method output_type
-	123, // [123:123] is the sub-list for method input_type
-	123, // [123:123] is the sub-list for extension type_name
-	123, // [123:123] is the sub-list for extension extendee
-	0,   // [0:123] is the sub-list for field type_name
+	33,  // 47: orch.v1.Command.start_console:type_name -> orch.v1.StartConsole
+	59,  // 48: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
+	42,  // 49: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
+	15,  // 50: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
+	60,  // 51: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
+	61,  // 52: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
+	62,  // 53: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
+	63,  // 54: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
+	64,  // 55: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
+	65,  // 56: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
+	66,  // 57: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
+	34,  // 58: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
+	67,  // 59: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
+	68,  // 60: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
+	69,  // 61: orch.v1.PutRelease.release:type_name -> orch.v1.Release
+	70,  // 62: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
+	35,  // 63: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
+	42,  // 64: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
+	49,  // 65: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
+	71,  // 66: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
+	72,  // 67: orch.v1.Changes.create:type_name -> orch.v1.Task
+	23,  // 68: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
+	25,  // 69: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
+	24,  // 70: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
+	26,  // 71: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
+	49,  // 72: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
+	58,  // 73: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
+	44,  // 74: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
+	73,  // 75: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
+	55,  // 76: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
+	74,  // 77: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
+	75,  // 78: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
+	76,  // 79: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
+	77,  // 80: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
+	68,  // 81: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
+	68,  // 82: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
+	68,  // 83: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
+	36,  // 84: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
+	78,  // 85: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
+	79,  // 86: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
+	79,  // 87: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
+	71,  // 88: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
+	79,  // 89: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
+	24,  // 90: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
+	68,  // 91: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
+	80,  // 92: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
+	68,  // 93: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
+	40,  // 94: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
+	41,  // 95: orch.v1.Record.node:type_name -> orch.v1.Node
+	81,  // 96: orch.v1.Record.stack:type_name -> orch.v1.Stack
+	69,  // 97: orch.v1.Record.release:type_name -> orch.v1.Release
+	82,  // 98: orch.v1.Record.service:type_name -> orch.v1.Service
+	83,  // 99: orch.v1.Record.version:type_name -> orch.v1.Version
+	71,  // 100: orch.v1.Record.slot:type_name -> orch.v1.Slot
+	72,  // 101: orch.v1.Record.task:type_name -> orch.v1.Task
+	84,  // 102: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
+	42,  // 103: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
+	70,  // 104: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
+	43,  // 105: orch.v1.Record.token:type_name -> orch.v1.JoinToken
+	44,  // 106: orch.v1.Record.operator:type_name -> orch.v1.Operator
+	85,  // 107: orch.v1.Record.network:type_name -> orch.v1.Network
+	45,  // 108: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
+	65,  // 109: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
+	64,  // 110: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
+	46,  // 111: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
+	47,  // 112: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
+	39,  // 113: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
+	59,  // 114: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
+	86,  // 115: orch.v1.Record.volume:type_name -> orch.v1.Volume
+	50,  // 116: orch.v1.Record.image:type_name -> orch.v1.Image
+	52,  // 117: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
+	87,  // 118: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
+	55,  // 119: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
+	73,  // 120: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
+	56,  // 121: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
+	88,  // 122: orch.v1.Record.backup:type_name -> orch.v1.Backup
+	89,  // 123: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
+	90,  // 124: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
+	37,  // 125: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
+	126, // [126:126] is the sub-list for method output_type
+	126, // [126:126] is the sub-list for method input_type
+	126, // [126:126] is the sub-list for extension type_name
+	126, // [126:126] is the sub-list for extension extendee
+	0,   // [0:126] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_command_proto_init() }
@@ -4098,6 +4226,7 @@ func file_engine_api_command_proto_init() {
 		(*Command_RemoveBackupTarget)(nil),
 		(*Command_ChangeBackups)(nil),
 		(*Command_SetScale)(nil),
+		(*Command_StartConsole)(nil),
 	}
 	file_engine_api_command_proto_msgTypes[7].OneofWrappers = []any{}
 	file_engine_api_command_proto_msgTypes[32].OneofWrappers = []any{
@@ -4138,7 +4267,7 @@ func file_engine_api_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_command_proto_rawDesc), len(file_engine_api_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3135,7 +3135,9 @@ type Task struct {
 	// With drained: the connections or requests that were still in flight when its time to drain ended.
 	Cut uint32 `protobuf:"varint,35,opt,name=cut,proto3" json:"cut,omitempty"`
 	// Jobs: when its run times out. An agent that knows this field stops the task then, even without an engine.
-	Deadline      *timestamppb.Timestamp `protobuf:"bytes,36,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	Deadline *timestamppb.Timestamp `protobuf:"bytes,36,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	// Set for the task of `orch console`. It has a version of its own, and only borrows the name and data of its slot.
+	Console       *TaskConsole `protobuf:"bytes,37,opt,name=console,proto3" json:"console,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3422,6 +3424,58 @@ func (x *Task) GetDeadline() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Task) GetConsole() *TaskConsole {
+	if x != nil {
+		return x.Console
+	}
+	return nil
+}
+
+// TaskConsole marks a task that runs an operator's command for as long as a tunnel lasts.
+type TaskConsole struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Operator      string                 `protobuf:"bytes,1,opt,name=operator,proto3" json:"operator,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskConsole) Reset() {
+	*x = TaskConsole{}
+	mi := &file_engine_api_state_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskConsole) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskConsole) ProtoMessage() {}
+
+func (x *TaskConsole) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_state_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskConsole.ProtoReflect.Descriptor instead.
+func (*TaskConsole) Descriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *TaskConsole) GetOperator() string {
+	if x != nil {
+		return x.Operator
+	}
+	return ""
+}
+
 // Revision is the content of those secrets and configs that tasks reload while they run.
 type Revision struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3434,7 +3488,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3446,7 +3500,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3459,7 +3513,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Revision) GetId() string {
@@ -3496,7 +3550,7 @@ type Phrase struct {
 
 func (x *Phrase) Reset() {
 	*x = Phrase{}
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3508,7 +3562,7 @@ func (x *Phrase) String() string {
 func (*Phrase) ProtoMessage() {}
 
 func (x *Phrase) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3521,7 +3575,7 @@ func (x *Phrase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Phrase.ProtoReflect.Descriptor instead.
 func (*Phrase) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Phrase) GetCode() string {
@@ -3558,7 +3612,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3570,7 +3624,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3583,7 +3637,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Wait) GetReason() string {
@@ -3653,7 +3707,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3665,7 +3719,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3678,7 +3732,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TaskStatus) GetTaskId() string {
@@ -3858,7 +3912,7 @@ type SidecarStatus struct {
 
 func (x *SidecarStatus) Reset() {
 	*x = SidecarStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3870,7 +3924,7 @@ func (x *SidecarStatus) String() string {
 func (*SidecarStatus) ProtoMessage() {}
 
 func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3883,7 +3937,7 @@ func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SidecarStatus.ProtoReflect.Descriptor instead.
 func (*SidecarStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SidecarStatus) GetName() string {
@@ -3946,7 +4000,7 @@ type ReportStatus struct {
 
 func (x *ReportStatus) Reset() {
 	*x = ReportStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3958,7 +4012,7 @@ func (x *ReportStatus) String() string {
 func (*ReportStatus) ProtoMessage() {}
 
 func (x *ReportStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3971,7 +4025,7 @@ func (x *ReportStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStatus.ProtoReflect.Descriptor instead.
 func (*ReportStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReportStatus) GetNodeId() string {
@@ -4025,7 +4079,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4037,7 +4091,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4050,7 +4104,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Rollout) GetId() string {
@@ -4286,7 +4340,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4298,7 +4352,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4311,7 +4365,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Op) GetSeq() uint64 {
@@ -4558,7 +4612,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4570,7 +4624,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4583,7 +4637,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Sample) GetAt() *timestamppb.Timestamp {
@@ -4638,7 +4692,7 @@ type SecretValue struct {
 
 func (x *SecretValue) Reset() {
 	*x = SecretValue{}
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4650,7 +4704,7 @@ func (x *SecretValue) String() string {
 func (*SecretValue) ProtoMessage() {}
 
 func (x *SecretValue) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4663,7 +4717,7 @@ func (x *SecretValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretValue.ProtoReflect.Descriptor instead.
 func (*SecretValue) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SecretValue) GetId() string {
@@ -4781,7 +4835,7 @@ type SecretRotation struct {
 
 func (x *SecretRotation) Reset() {
 	*x = SecretRotation{}
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4793,7 +4847,7 @@ func (x *SecretRotation) String() string {
 func (*SecretRotation) ProtoMessage() {}
 
 func (x *SecretRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4806,7 +4860,7 @@ func (x *SecretRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotation.ProtoReflect.Descriptor instead.
 func (*SecretRotation) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SecretRotation) GetName() string {
@@ -4918,7 +4972,7 @@ type SecretRotationStep struct {
 
 func (x *SecretRotationStep) Reset() {
 	*x = SecretRotationStep{}
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4930,7 +4984,7 @@ func (x *SecretRotationStep) String() string {
 func (*SecretRotationStep) ProtoMessage() {}
 
 func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4943,7 +4997,7 @@ func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStep.ProtoReflect.Descriptor instead.
 func (*SecretRotationStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SecretRotationStep) GetStack() string {
@@ -5014,7 +5068,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5026,7 +5080,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5039,7 +5093,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AuditEntry) GetNumber() uint64 {
@@ -5128,7 +5182,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5140,7 +5194,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5153,7 +5207,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Webhook) GetName() string {
@@ -5275,7 +5329,7 @@ type RouteSettings struct {
 
 func (x *RouteSettings) Reset() {
 	*x = RouteSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5287,7 +5341,7 @@ func (x *RouteSettings) String() string {
 func (*RouteSettings) ProtoMessage() {}
 
 func (x *RouteSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5300,7 +5354,7 @@ func (x *RouteSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettings.ProtoReflect.Descriptor instead.
 func (*RouteSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RouteSettings) GetHttpPort() uint32 {
@@ -5393,7 +5447,7 @@ type DnsSettings struct {
 
 func (x *DnsSettings) Reset() {
 	*x = DnsSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5405,7 +5459,7 @@ func (x *DnsSettings) String() string {
 func (*DnsSettings) ProtoMessage() {}
 
 func (x *DnsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5418,7 +5472,7 @@ func (x *DnsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsSettings.ProtoReflect.Descriptor instead.
 func (*DnsSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DnsSettings) GetServer() string {
@@ -5461,7 +5515,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5473,7 +5527,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5486,7 +5540,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DnsRecord) GetName() string {
@@ -5523,7 +5577,7 @@ type AcmeDirectory struct {
 
 func (x *AcmeDirectory) Reset() {
 	*x = AcmeDirectory{}
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5535,7 +5589,7 @@ func (x *AcmeDirectory) String() string {
 func (*AcmeDirectory) ProtoMessage() {}
 
 func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5548,7 +5602,7 @@ func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeDirectory.ProtoReflect.Descriptor instead.
 func (*AcmeDirectory) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AcmeDirectory) GetUrl() string {
@@ -5596,7 +5650,7 @@ type Issuer struct {
 
 func (x *Issuer) Reset() {
 	*x = Issuer{}
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5608,7 +5662,7 @@ func (x *Issuer) String() string {
 func (*Issuer) ProtoMessage() {}
 
 func (x *Issuer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5621,7 +5675,7 @@ func (x *Issuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Issuer.ProtoReflect.Descriptor instead.
 func (*Issuer) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Issuer) GetId() string {
@@ -5698,7 +5752,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5710,7 +5764,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5723,7 +5777,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Certificate) GetName() string {
@@ -5839,7 +5893,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5851,7 +5905,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5864,7 +5918,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TicketKeys) GetKeys() [][]byte {
@@ -5910,7 +5964,7 @@ type CertificateOrder struct {
 
 func (x *CertificateOrder) Reset() {
 	*x = CertificateOrder{}
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5922,7 +5976,7 @@ func (x *CertificateOrder) String() string {
 func (*CertificateOrder) ProtoMessage() {}
 
 func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5935,7 +5989,7 @@ func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateOrder.ProtoReflect.Descriptor instead.
 func (*CertificateOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CertificateOrder) GetIssuer() string {
@@ -6029,7 +6083,7 @@ type CertificateFailure struct {
 
 func (x *CertificateFailure) Reset() {
 	*x = CertificateFailure{}
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6041,7 +6095,7 @@ func (x *CertificateFailure) String() string {
 func (*CertificateFailure) ProtoMessage() {}
 
 func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6054,7 +6108,7 @@ func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFailure.ProtoReflect.Descriptor instead.
 func (*CertificateFailure) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CertificateFailure) GetIssuer() string {
@@ -6437,7 +6491,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x03run\x18\n" +
 	" \x01(\x04R\x03run\x12\x14\n" +
 	"\x05group\x18\v \x01(\tR\x05group\x12\"\n" +
-	"\tabandoned\x18\f \x01(\tB\x04\x88\xb5\x18\x04R\tabandoned\"\xc8\f\n" +
+	"\tabandoned\x18\f \x01(\tB\x04\x88\xb5\x18\x04R\tabandoned\"\xfe\f\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -6484,13 +6538,16 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\fmove_attempt\x18! \x01(\x04B\x04\x88\xb5\x18\vR\vmoveAttempt\x12\x1e\n" +
 	"\aretried\x18\" \x01(\bB\x04\x88\xb5\x18\vR\aretried\x12\x1a\n" +
 	"\x03cut\x18# \x01(\rB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x03cut\x12<\n" +
-	"\bdeadline\x18$ \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\bdeadline\x1a<\n" +
+	"\bdeadline\x18$ \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\bdeadline\x124\n" +
+	"\aconsole\x18% \x01(\v2\x14.orch.v1.TaskConsoleB\x04\x88\xb5\x18\fR\aconsole\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10GenerationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xc2\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"/\n" +
+	"\vTaskConsole\x12 \n" +
+	"\boperator\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\boperator\"\xc2\x01\n" +
 	"\bRevision\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x128\n" +
 	"\adigests\x18\x02 \x03(\v2\x1e.orch.v1.Revision.DigestsEntryR\adigests\x120\n" +
@@ -6829,7 +6886,7 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
@@ -6861,209 +6918,211 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*Version)(nil),               // 27: orch.v1.Version
 	(*Slot)(nil),                  // 28: orch.v1.Slot
 	(*Task)(nil),                  // 29: orch.v1.Task
-	(*Revision)(nil),              // 30: orch.v1.Revision
-	(*Phrase)(nil),                // 31: orch.v1.Phrase
-	(*Wait)(nil),                  // 32: orch.v1.Wait
-	(*TaskStatus)(nil),            // 33: orch.v1.TaskStatus
-	(*SidecarStatus)(nil),         // 34: orch.v1.SidecarStatus
-	(*ReportStatus)(nil),          // 35: orch.v1.ReportStatus
-	(*Rollout)(nil),               // 36: orch.v1.Rollout
-	(*Op)(nil),                    // 37: orch.v1.Op
-	(*Sample)(nil),                // 38: orch.v1.Sample
-	(*SecretValue)(nil),           // 39: orch.v1.SecretValue
-	(*SecretRotation)(nil),        // 40: orch.v1.SecretRotation
-	(*SecretRotationStep)(nil),    // 41: orch.v1.SecretRotationStep
-	(*AuditEntry)(nil),            // 42: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 43: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 44: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 45: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 46: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 47: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 48: orch.v1.Issuer
-	(*Certificate)(nil),           // 49: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 50: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 51: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 52: orch.v1.CertificateFailure
-	nil,                           // 53: orch.v1.Lineage.AncestorsEntry
-	nil,                           // 54: orch.v1.Node.LabelsEntry
-	nil,                           // 55: orch.v1.Stack.TakenOverEntry
-	nil,                           // 56: orch.v1.Release.OriginsEntry
-	nil,                           // 57: orch.v1.Source.ServicesEntry
-	nil,                           // 58: orch.v1.Service.AddressesEntry
-	nil,                           // 59: orch.v1.Task.AddressesEntry
-	nil,                           // 60: orch.v1.Task.GenerationsEntry
-	nil,                           // 61: orch.v1.Revision.DigestsEntry
-	nil,                           // 62: orch.v1.Op.PlacesEntry
-	(*timestamppb.Timestamp)(nil), // 63: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 64: google.protobuf.Duration
-	(*CiRun)(nil),                 // 65: orch.v1.CiRun
-	(*NetworkSpec)(nil),           // 66: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 67: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 68: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 69: orch.v1.Load
-	(*TaskSpec)(nil),              // 70: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 71: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 72: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 73: orch.v1.Probe
-	(*Change)(nil),                // 74: orch.v1.Change
-	(*Tracing)(nil),               // 75: orch.v1.Tracing
-	(*Maintenance)(nil),           // 76: orch.v1.Maintenance
+	(*TaskConsole)(nil),           // 30: orch.v1.TaskConsole
+	(*Revision)(nil),              // 31: orch.v1.Revision
+	(*Phrase)(nil),                // 32: orch.v1.Phrase
+	(*Wait)(nil),                  // 33: orch.v1.Wait
+	(*TaskStatus)(nil),            // 34: orch.v1.TaskStatus
+	(*SidecarStatus)(nil),         // 35: orch.v1.SidecarStatus
+	(*ReportStatus)(nil),          // 36: orch.v1.ReportStatus
+	(*Rollout)(nil),               // 37: orch.v1.Rollout
+	(*Op)(nil),                    // 38: orch.v1.Op
+	(*Sample)(nil),                // 39: orch.v1.Sample
+	(*SecretValue)(nil),           // 40: orch.v1.SecretValue
+	(*SecretRotation)(nil),        // 41: orch.v1.SecretRotation
+	(*SecretRotationStep)(nil),    // 42: orch.v1.SecretRotationStep
+	(*AuditEntry)(nil),            // 43: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 44: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 45: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 46: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 47: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 48: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 49: orch.v1.Issuer
+	(*Certificate)(nil),           // 50: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 51: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 52: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 53: orch.v1.CertificateFailure
+	nil,                           // 54: orch.v1.Lineage.AncestorsEntry
+	nil,                           // 55: orch.v1.Node.LabelsEntry
+	nil,                           // 56: orch.v1.Stack.TakenOverEntry
+	nil,                           // 57: orch.v1.Release.OriginsEntry
+	nil,                           // 58: orch.v1.Source.ServicesEntry
+	nil,                           // 59: orch.v1.Service.AddressesEntry
+	nil,                           // 60: orch.v1.Task.AddressesEntry
+	nil,                           // 61: orch.v1.Task.GenerationsEntry
+	nil,                           // 62: orch.v1.Revision.DigestsEntry
+	nil,                           // 63: orch.v1.Op.PlacesEntry
+	(*timestamppb.Timestamp)(nil), // 64: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 65: google.protobuf.Duration
+	(*CiRun)(nil),                 // 66: orch.v1.CiRun
+	(*NetworkSpec)(nil),           // 67: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 68: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 69: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 70: orch.v1.Load
+	(*TaskSpec)(nil),              // 71: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 72: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 73: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 74: orch.v1.Probe
+	(*Change)(nil),                // 75: orch.v1.Change
+	(*Tracing)(nil),               // 76: orch.v1.Tracing
+	(*Maintenance)(nil),           // 77: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	63,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
 	6,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
 	8,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	4,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	3,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	63,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
-	53,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	64,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	54,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
 	5,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	64,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	65,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
 	7,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
 	7,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
 	7,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	63,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	63,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	63,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	63,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	63,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	65,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	63,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	63,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	54,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	64,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	64,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	64,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	64,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	64,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	66,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	64,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	64,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	55,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
 	12,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	63,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
-	31,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
+	64,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	32,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
 	16,  // 26: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	63,  // 27: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	64,  // 27: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
 	13,  // 28: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
 	14,  // 29: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	66,  // 30: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	63,  // 31: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	67,  // 30: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	64,  // 31: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
 	17,  // 32: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	63,  // 33: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	55,  // 34: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	63,  // 35: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	67,  // 36: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	63,  // 37: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 38: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	64,  // 33: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	56,  // 34: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	64,  // 35: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	68,  // 36: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	64,  // 37: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 38: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
 	21,  // 39: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	56,  // 40: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	31,  // 41: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	31,  // 42: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	57,  // 40: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	32,  // 41: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	32,  // 42: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
 	20,  // 43: orch.v1.Release.source:type_name -> orch.v1.Source
-	57,  // 44: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
-	31,  // 45: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	68,  // 46: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	68,  // 47: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	63,  // 48: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 49: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	58,  // 44: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	32,  // 45: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	69,  // 46: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	69,  // 47: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	64,  // 48: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 49: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
 	26,  // 50: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	58,  // 51: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	59,  // 51: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
 	26,  // 52: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
 	26,  // 53: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
 	25,  // 54: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	63,  // 55: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	64,  // 55: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
 	23,  // 56: orch.v1.Service.scale:type_name -> orch.v1.Scale
 	24,  // 57: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	63,  // 58: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	31,  // 59: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	69,  // 60: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	63,  // 61: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	63,  // 62: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	63,  // 63: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	63,  // 64: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	63,  // 65: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	31,  // 66: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	70,  // 67: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	64,  // 58: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	32,  // 59: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	70,  // 60: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	64,  // 61: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	64,  // 62: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	64,  // 63: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	64,  // 64: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	64,  // 65: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	32,  // 66: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	71,  // 67: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
 	1,   // 68: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	32,  // 69: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	33,  // 70: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	63,  // 71: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 72: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	63,  // 73: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	59,  // 74: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	63,  // 75: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	30,  // 76: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	31,  // 77: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	31,  // 78: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	31,  // 79: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	31,  // 80: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	60,  // 81: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	63,  // 82: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	61,  // 83: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	63,  // 84: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	31,  // 85: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	63,  // 86: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	63,  // 87: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	31,  // 88: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 89: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	63,  // 90: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	63,  // 91: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	63,  // 92: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	63,  // 93: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	63,  // 94: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	34,  // 95: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	71,  // 96: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	63,  // 97: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	31,  // 98: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	63,  // 99: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	0,   // 100: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	63,  // 101: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	33,  // 102: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	72,  // 103: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	63,  // 104: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 105: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	37,  // 106: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	63,  // 107: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	68,  // 108: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	68,  // 109: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	31,  // 110: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	64,  // 111: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	63,  // 112: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	63,  // 113: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	63,  // 114: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	64,  // 115: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	73,  // 116: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	64,  // 117: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	38,  // 118: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	11,  // 119: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	62,  // 120: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	31,  // 121: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	63,  // 122: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	63,  // 123: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 124: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	41,  // 125: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	74,  // 126: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	63,  // 127: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	65,  // 128: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	63,  // 129: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	47,  // 130: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	45,  // 131: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	75,  // 132: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	76,  // 133: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	52,  // 134: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	52,  // 135: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	63,  // 136: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	63,  // 137: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	51,  // 138: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	52,  // 139: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	63,  // 140: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	46,  // 141: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	63,  // 142: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	63,  // 143: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 144: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	63,  // 145: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	63,  // 146: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	63,  // 147: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	20,  // 148: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	149, // [149:149] is the sub-list for method output_type
-	149, // [149:149] is the sub-list for method input_type
-	149, // [149:149] is the sub-list for extension type_name
-	149, // [149:149] is the sub-list for extension extendee
-	0,   // [0:149] is the sub-list for field type_name
+	33,  // 69: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	34,  // 70: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	64,  // 71: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 72: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	64,  // 73: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	60,  // 74: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	64,  // 75: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	31,  // 76: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	32,  // 77: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	32,  // 78: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	32,  // 79: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	32,  // 80: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	61,  // 81: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	64,  // 82: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	30,  // 83: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	62,  // 84: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	64,  // 85: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	32,  // 86: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	64,  // 87: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	64,  // 88: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	32,  // 89: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 90: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	64,  // 91: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	64,  // 92: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	64,  // 93: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	64,  // 94: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	64,  // 95: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	35,  // 96: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	72,  // 97: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	64,  // 98: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	32,  // 99: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	64,  // 100: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	0,   // 101: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	64,  // 102: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	34,  // 103: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	73,  // 104: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	64,  // 105: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 106: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	38,  // 107: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	64,  // 108: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	69,  // 109: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	69,  // 110: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	32,  // 111: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	65,  // 112: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	64,  // 113: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	64,  // 114: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	64,  // 115: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	65,  // 116: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	74,  // 117: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	65,  // 118: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	39,  // 119: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	11,  // 120: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	63,  // 121: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	32,  // 122: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	64,  // 123: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	64,  // 124: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 125: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	42,  // 126: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	75,  // 127: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	64,  // 128: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	66,  // 129: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	64,  // 130: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	48,  // 131: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	46,  // 132: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	76,  // 133: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	77,  // 134: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	53,  // 135: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	53,  // 136: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	64,  // 137: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	64,  // 138: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	52,  // 139: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	53,  // 140: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	64,  // 141: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	47,  // 142: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	64,  // 143: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	64,  // 144: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 145: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	64,  // 146: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	64,  // 147: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	64,  // 148: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	20,  // 149: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	150, // [150:150] is the sub-list for method output_type
+	150, // [150:150] is the sub-list for method input_type
+	150, // [150:150] is the sub-list for extension type_name
+	150, // [150:150] is the sub-list for extension extendee
+	0,   // [0:150] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -7079,14 +7138,14 @@ func file_engine_api_state_proto_init() {
 	file_engine_api_team_proto_init()
 	file_engine_api_state_proto_msgTypes[0].OneofWrappers = []any{}
 	file_engine_api_state_proto_msgTypes[10].OneofWrappers = []any{}
-	file_engine_api_state_proto_msgTypes[36].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[37].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   61,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

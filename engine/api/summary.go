@@ -25,6 +25,8 @@ func Summarize(t *Task, node, image string) *TaskSummary {
 // TaskReason returns what a task waits for, or why it has ended.
 func TaskReason(t *Task) string {
 	switch {
+	case t.Console != nil && t.Desired != TaskDesired_TASK_DESIRED_STOP:
+		return "console of operator " + t.Console.Operator
 	case t.Status.GetReady() && (t.Wait == nil || !t.Unreachable && t.Desired != TaskDesired_TASK_DESIRED_STOP):
 		return t.Note
 	case t.Wait != nil && t.Status.GetState() != TaskState_TASK_STATE_STOPPED:

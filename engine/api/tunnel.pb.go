@@ -297,6 +297,7 @@ type TunnelStart struct {
 	//	*TunnelStart_Port
 	//	*TunnelStart_Attach
 	//	*TunnelStart_Archive
+	//	*TunnelStart_Console
 	What isTunnelStart_What `protobuf_oneof:"what"`
 	// With `copy`, `command` does the same with programs of the task. It runs where the agent is too old for `copy`, or
 	// has no other access to the files.
@@ -385,6 +386,15 @@ func (x *TunnelStart) GetArchive() *TunnelArchive {
 	return nil
 }
 
+func (x *TunnelStart) GetConsole() *TunnelConsole {
+	if x != nil {
+		if x, ok := x.What.(*TunnelStart_Console); ok {
+			return x.Console
+		}
+	}
+	return nil
+}
+
 func (x *TunnelStart) GetCopy() *TunnelCopy {
 	if x != nil {
 		return x.Copy
@@ -412,6 +422,10 @@ type TunnelStart_Archive struct {
 	Archive *TunnelArchive `protobuf:"bytes,5,opt,name=archive,proto3,oneof"`
 }
 
+type TunnelStart_Console struct {
+	Console *TunnelConsole `protobuf:"bytes,7,opt,name=console,proto3,oneof"`
+}
+
 func (*TunnelStart_Command) isTunnelStart_What() {}
 
 func (*TunnelStart_Port) isTunnelStart_What() {}
@@ -419,6 +433,8 @@ func (*TunnelStart_Port) isTunnelStart_What() {}
 func (*TunnelStart_Attach) isTunnelStart_What() {}
 
 func (*TunnelStart_Archive) isTunnelStart_What() {}
+
+func (*TunnelStart_Console) isTunnelStart_What() {}
 
 // TunnelCopy is one step of `orch cp`. The agent carries it out without any program of the task.
 type TunnelCopy struct {
@@ -574,6 +590,67 @@ func (x *TunnelCommand) GetTerminal() *TerminalSize {
 	return nil
 }
 
+// TunnelConsole runs a command in a new task of a service. The task is removed when the tunnel ends.
+type TunnelConsole struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Command        *TunnelCommand         `protobuf:"bytes,1,opt,name=command,proto3" json:"command,omitempty"` // its words follow the entrypoint; the default shell runs without one
+	SkipEntrypoint bool                   `protobuf:"varint,2,opt,name=skip_entrypoint,json=skipEntrypoint,proto3" json:"skip_entrypoint,omitempty"`
+	Release        uint64                 `protobuf:"varint,3,opt,name=release,proto3" json:"release,omitempty"` // that declares the service; 0: the last one that has worked for it, if any has
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *TunnelConsole) Reset() {
+	*x = TunnelConsole{}
+	mi := &file_engine_api_tunnel_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TunnelConsole) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TunnelConsole) ProtoMessage() {}
+
+func (x *TunnelConsole) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_tunnel_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TunnelConsole.ProtoReflect.Descriptor instead.
+func (*TunnelConsole) Descriptor() ([]byte, []int) {
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *TunnelConsole) GetCommand() *TunnelCommand {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *TunnelConsole) GetSkipEntrypoint() bool {
+	if x != nil {
+		return x.SkipEntrypoint
+	}
+	return false
+}
+
+func (x *TunnelConsole) GetRelease() uint64 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
+}
+
 // TunnelAttach connects to the standard streams of the task's own program, which outlives the tunnel.
 type TunnelAttach struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -583,7 +660,7 @@ type TunnelAttach struct {
 
 func (x *TunnelAttach) Reset() {
 	*x = TunnelAttach{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[4]
+	mi := &file_engine_api_tunnel_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -595,7 +672,7 @@ func (x *TunnelAttach) String() string {
 func (*TunnelAttach) ProtoMessage() {}
 
 func (x *TunnelAttach) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[4]
+	mi := &file_engine_api_tunnel_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -608,7 +685,7 @@ func (x *TunnelAttach) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelAttach.ProtoReflect.Descriptor instead.
 func (*TunnelAttach) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{5}
 }
 
 // TunnelArchive carries a volume as a tar archive: from its node, or to the target of an import. An import only counts
@@ -624,7 +701,7 @@ type TunnelArchive struct {
 
 func (x *TunnelArchive) Reset() {
 	*x = TunnelArchive{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[5]
+	mi := &file_engine_api_tunnel_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -636,7 +713,7 @@ func (x *TunnelArchive) String() string {
 func (*TunnelArchive) ProtoMessage() {}
 
 func (x *TunnelArchive) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[5]
+	mi := &file_engine_api_tunnel_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -649,7 +726,7 @@ func (x *TunnelArchive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelArchive.ProtoReflect.Descriptor instead.
 func (*TunnelArchive) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TunnelArchive) GetNode() string {
@@ -684,7 +761,7 @@ type TerminalSize struct {
 
 func (x *TerminalSize) Reset() {
 	*x = TerminalSize{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[6]
+	mi := &file_engine_api_tunnel_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +773,7 @@ func (x *TerminalSize) String() string {
 func (*TerminalSize) ProtoMessage() {}
 
 func (x *TerminalSize) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[6]
+	mi := &file_engine_api_tunnel_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +786,7 @@ func (x *TerminalSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminalSize.ProtoReflect.Descriptor instead.
 func (*TerminalSize) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TerminalSize) GetColumns() uint32 {
@@ -736,7 +813,7 @@ type TunnelPort struct {
 
 func (x *TunnelPort) Reset() {
 	*x = TunnelPort{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[7]
+	mi := &file_engine_api_tunnel_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +825,7 @@ func (x *TunnelPort) String() string {
 func (*TunnelPort) ProtoMessage() {}
 
 func (x *TunnelPort) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[7]
+	mi := &file_engine_api_tunnel_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +838,7 @@ func (x *TunnelPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelPort.ProtoReflect.Descriptor instead.
 func (*TunnelPort) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TunnelPort) GetPort() uint32 {
@@ -778,13 +855,14 @@ type TunnelTask struct {
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`    // name
 	Stdin         bool                   `protobuf:"varint,3,opt,name=stdin,proto3" json:"stdin,omitempty"` // its program has a standard input
 	Tty           bool                   `protobuf:"varint,4,opt,name=tty,proto3" json:"tty,omitempty"`     // its program has a terminal
+	Notes         []string               `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`  // how a console differs from the tasks of its service
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TunnelTask) Reset() {
 	*x = TunnelTask{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[8]
+	mi := &file_engine_api_tunnel_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +874,7 @@ func (x *TunnelTask) String() string {
 func (*TunnelTask) ProtoMessage() {}
 
 func (x *TunnelTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[8]
+	mi := &file_engine_api_tunnel_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +887,7 @@ func (x *TunnelTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelTask.ProtoReflect.Descriptor instead.
 func (*TunnelTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TunnelTask) GetId() string {
@@ -840,6 +918,13 @@ func (x *TunnelTask) GetTty() bool {
 	return false
 }
 
+func (x *TunnelTask) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 // TunnelResult is how a tunnel ended.
 type TunnelResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -853,7 +938,7 @@ type TunnelResult struct {
 
 func (x *TunnelResult) Reset() {
 	*x = TunnelResult{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[9]
+	mi := &file_engine_api_tunnel_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -865,7 +950,7 @@ func (x *TunnelResult) String() string {
 func (*TunnelResult) ProtoMessage() {}
 
 func (x *TunnelResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[9]
+	mi := &file_engine_api_tunnel_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -878,7 +963,7 @@ func (x *TunnelResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelResult.ProtoReflect.Descriptor instead.
 func (*TunnelResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TunnelResult) GetExitCode() int32 {
@@ -922,7 +1007,7 @@ type TunnelRequest struct {
 
 func (x *TunnelRequest) Reset() {
 	*x = TunnelRequest{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[10]
+	mi := &file_engine_api_tunnel_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +1019,7 @@ func (x *TunnelRequest) String() string {
 func (*TunnelRequest) ProtoMessage() {}
 
 func (x *TunnelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[10]
+	mi := &file_engine_api_tunnel_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1032,7 @@ func (x *TunnelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelRequest.ProtoReflect.Descriptor instead.
 func (*TunnelRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TunnelRequest) GetId() string {
@@ -990,7 +1075,7 @@ type TunnelVolume struct {
 
 func (x *TunnelVolume) Reset() {
 	*x = TunnelVolume{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[11]
+	mi := &file_engine_api_tunnel_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1002,7 +1087,7 @@ func (x *TunnelVolume) String() string {
 func (*TunnelVolume) ProtoMessage() {}
 
 func (x *TunnelVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[11]
+	mi := &file_engine_api_tunnel_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1015,7 +1100,7 @@ func (x *TunnelVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelVolume.ProtoReflect.Descriptor instead.
 func (*TunnelVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TunnelVolume) GetKey() string {
@@ -1048,13 +1133,14 @@ type OpenTunnelRequest struct {
 	Purpose       string                 `protobuf:"bytes,4,opt,name=purpose,proto3" json:"purpose,omitempty"`  // for the event, such as the command line
 	Repeats       bool                   `protobuf:"varint,5,opt,name=repeats,proto3" json:"repeats,omitempty"` // one event stands for many such tunnels: connections to a port
 	Archive       *TunnelArchive         `protobuf:"bytes,6,opt,name=archive,proto3" json:"archive,omitempty"`  // set if the target is a volume
+	Console       *TunnelConsole         `protobuf:"bytes,7,opt,name=console,proto3" json:"console,omitempty"`  // set for a new task of the target; without its command
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpenTunnelRequest) Reset() {
 	*x = OpenTunnelRequest{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[12]
+	mi := &file_engine_api_tunnel_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1152,7 @@ func (x *OpenTunnelRequest) String() string {
 func (*OpenTunnelRequest) ProtoMessage() {}
 
 func (x *OpenTunnelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[12]
+	mi := &file_engine_api_tunnel_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1165,7 @@ func (x *OpenTunnelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenTunnelRequest.ProtoReflect.Descriptor instead.
 func (*OpenTunnelRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OpenTunnelRequest) GetId() string {
@@ -1124,6 +1210,13 @@ func (x *OpenTunnelRequest) GetArchive() *TunnelArchive {
 	return nil
 }
 
+func (x *OpenTunnelRequest) GetConsole() *TunnelConsole {
+	if x != nil {
+		return x.Console
+	}
+	return nil
+}
+
 type OpenTunnelResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Task          *TunnelTask            `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
@@ -1133,7 +1226,7 @@ type OpenTunnelResponse struct {
 
 func (x *OpenTunnelResponse) Reset() {
 	*x = OpenTunnelResponse{}
-	mi := &file_engine_api_tunnel_proto_msgTypes[13]
+	mi := &file_engine_api_tunnel_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1238,7 @@ func (x *OpenTunnelResponse) String() string {
 func (*OpenTunnelResponse) ProtoMessage() {}
 
 func (x *OpenTunnelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_tunnel_proto_msgTypes[13]
+	mi := &file_engine_api_tunnel_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1251,7 @@ func (x *OpenTunnelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenTunnelResponse.ProtoReflect.Descriptor instead.
 func (*OpenTunnelResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_tunnel_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OpenTunnelResponse) GetTask() *TunnelTask {
@@ -1185,13 +1278,14 @@ const file_engine_api_tunnel_proto_rawDesc = "" +
 	"\x06signal\x18\t \x01(\x05H\x00R\x06signal\x12/\n" +
 	"\x06result\x18\n" +
 	" \x01(\v2\x15.orch.v1.TunnelResultH\x00R\x06resultB\x06\n" +
-	"\x04kind\"\xa0\x02\n" +
+	"\x04kind\"\xda\x02\n" +
 	"\vTunnelStart\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x122\n" +
 	"\acommand\x18\x02 \x01(\v2\x16.orch.v1.TunnelCommandH\x00R\acommand\x12)\n" +
 	"\x04port\x18\x03 \x01(\v2\x13.orch.v1.TunnelPortH\x00R\x04port\x12/\n" +
 	"\x06attach\x18\x04 \x01(\v2\x15.orch.v1.TunnelAttachH\x00R\x06attach\x122\n" +
-	"\aarchive\x18\x05 \x01(\v2\x16.orch.v1.TunnelArchiveH\x00R\aarchive\x12-\n" +
+	"\aarchive\x18\x05 \x01(\v2\x16.orch.v1.TunnelArchiveH\x00R\aarchive\x128\n" +
+	"\aconsole\x18\a \x01(\v2\x16.orch.v1.TunnelConsoleB\x04\x88\xb5\x18\fH\x00R\aconsole\x12-\n" +
 	"\x04copy\x18\x06 \x01(\v2\x13.orch.v1.TunnelCopyB\x04\x88\xb5\x18\vR\x04copyB\x06\n" +
 	"\x04what\"\xf5\x01\n" +
 	"\n" +
@@ -1213,7 +1307,11 @@ const file_engine_api_tunnel_proto_rawDesc = "" +
 	"\aworkdir\x18\x03 \x01(\tR\aworkdir\x12\x10\n" +
 	"\x03env\x18\x04 \x03(\tR\x03env\x12\x14\n" +
 	"\x05stdin\x18\x05 \x01(\bR\x05stdin\x121\n" +
-	"\bterminal\x18\x06 \x01(\v2\x15.orch.v1.TerminalSizeR\bterminal\"\x0e\n" +
+	"\bterminal\x18\x06 \x01(\v2\x15.orch.v1.TerminalSizeR\bterminal\"\x96\x01\n" +
+	"\rTunnelConsole\x126\n" +
+	"\acommand\x18\x01 \x01(\v2\x16.orch.v1.TunnelCommandB\x04\x88\xb5\x18\fR\acommand\x12-\n" +
+	"\x0fskip_entrypoint\x18\x02 \x01(\bB\x04\x88\xb5\x18\fR\x0eskipEntrypoint\x12\x1e\n" +
+	"\arelease\x18\x03 \x01(\x04B\x04\x88\xb5\x18\fR\arelease\"\x0e\n" +
 	"\fTunnelAttach\"u\n" +
 	"\rTunnelArchive\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12#\n" +
@@ -1227,13 +1325,14 @@ const file_engine_api_tunnel_proto_rawDesc = "" +
 	"\x04rows\x18\x02 \x01(\rR\x04rows\" \n" +
 	"\n" +
 	"TunnelPort\x12\x12\n" +
-	"\x04port\x18\x01 \x01(\rR\x04port\"X\n" +
+	"\x04port\x18\x01 \x01(\rR\x04port\"t\n" +
 	"\n" +
 	"TunnelTask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x14\n" +
 	"\x05stdin\x18\x03 \x01(\bR\x05stdin\x12\x10\n" +
-	"\x03tty\x18\x04 \x01(\bR\x03tty\"t\n" +
+	"\x03tty\x18\x04 \x01(\bR\x03tty\x12\x1a\n" +
+	"\x05notes\x18\x05 \x03(\tB\x04\x88\xb5\x18\fR\x05notes\"t\n" +
 	"\fTunnelResult\x12\x1b\n" +
 	"\texit_code\x18\x01 \x01(\x05R\bexitCode\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1248,14 +1347,15 @@ const file_engine_api_tunnel_proto_rawDesc = "" +
 	"\fTunnelVolume\x12\x16\n" +
 	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x03key\x12\x1a\n" +
 	"\x05epoch\x18\x02 \x01(\x04B\x04\x88\xb5\x18\vR\x05epoch\x12\"\n" +
-	"\toperation\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\toperation\"\xb9\x01\n" +
+	"\toperation\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\toperation\"\xeb\x01\n" +
 	"\x11OpenTunnelRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06engine\x18\x02 \x01(\tR\x06engine\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\tR\x06target\x12\x18\n" +
 	"\apurpose\x18\x04 \x01(\tR\apurpose\x12\x18\n" +
 	"\arepeats\x18\x05 \x01(\bR\arepeats\x120\n" +
-	"\aarchive\x18\x06 \x01(\v2\x16.orch.v1.TunnelArchiveR\aarchive\"=\n" +
+	"\aarchive\x18\x06 \x01(\v2\x16.orch.v1.TunnelArchiveR\aarchive\x120\n" +
+	"\aconsole\x18\a \x01(\v2\x16.orch.v1.TunnelConsoleR\aconsole\"=\n" +
 	"\x12OpenTunnelResponse\x12'\n" +
 	"\x04task\x18\x01 \x01(\v2\x13.orch.v1.TunnelTaskR\x04task2W\n" +
 	"\rTunnelService\x12F\n" +
@@ -1275,46 +1375,50 @@ func file_engine_api_tunnel_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_tunnel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_engine_api_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_engine_api_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_engine_api_tunnel_proto_goTypes = []any{
 	(TunnelCopy_Step)(0),       // 0: orch.v1.TunnelCopy.Step
 	(*TunnelFrame)(nil),        // 1: orch.v1.TunnelFrame
 	(*TunnelStart)(nil),        // 2: orch.v1.TunnelStart
 	(*TunnelCopy)(nil),         // 3: orch.v1.TunnelCopy
 	(*TunnelCommand)(nil),      // 4: orch.v1.TunnelCommand
-	(*TunnelAttach)(nil),       // 5: orch.v1.TunnelAttach
-	(*TunnelArchive)(nil),      // 6: orch.v1.TunnelArchive
-	(*TerminalSize)(nil),       // 7: orch.v1.TerminalSize
-	(*TunnelPort)(nil),         // 8: orch.v1.TunnelPort
-	(*TunnelTask)(nil),         // 9: orch.v1.TunnelTask
-	(*TunnelResult)(nil),       // 10: orch.v1.TunnelResult
-	(*TunnelRequest)(nil),      // 11: orch.v1.TunnelRequest
-	(*TunnelVolume)(nil),       // 12: orch.v1.TunnelVolume
-	(*OpenTunnelRequest)(nil),  // 13: orch.v1.OpenTunnelRequest
-	(*OpenTunnelResponse)(nil), // 14: orch.v1.OpenTunnelResponse
+	(*TunnelConsole)(nil),      // 5: orch.v1.TunnelConsole
+	(*TunnelAttach)(nil),       // 6: orch.v1.TunnelAttach
+	(*TunnelArchive)(nil),      // 7: orch.v1.TunnelArchive
+	(*TerminalSize)(nil),       // 8: orch.v1.TerminalSize
+	(*TunnelPort)(nil),         // 9: orch.v1.TunnelPort
+	(*TunnelTask)(nil),         // 10: orch.v1.TunnelTask
+	(*TunnelResult)(nil),       // 11: orch.v1.TunnelResult
+	(*TunnelRequest)(nil),      // 12: orch.v1.TunnelRequest
+	(*TunnelVolume)(nil),       // 13: orch.v1.TunnelVolume
+	(*OpenTunnelRequest)(nil),  // 14: orch.v1.OpenTunnelRequest
+	(*OpenTunnelResponse)(nil), // 15: orch.v1.OpenTunnelResponse
 }
 var file_engine_api_tunnel_proto_depIdxs = []int32{
 	2,  // 0: orch.v1.TunnelFrame.start:type_name -> orch.v1.TunnelStart
-	9,  // 1: orch.v1.TunnelFrame.task:type_name -> orch.v1.TunnelTask
-	7,  // 2: orch.v1.TunnelFrame.size:type_name -> orch.v1.TerminalSize
-	10, // 3: orch.v1.TunnelFrame.result:type_name -> orch.v1.TunnelResult
+	10, // 1: orch.v1.TunnelFrame.task:type_name -> orch.v1.TunnelTask
+	8,  // 2: orch.v1.TunnelFrame.size:type_name -> orch.v1.TerminalSize
+	11, // 3: orch.v1.TunnelFrame.result:type_name -> orch.v1.TunnelResult
 	4,  // 4: orch.v1.TunnelStart.command:type_name -> orch.v1.TunnelCommand
-	8,  // 5: orch.v1.TunnelStart.port:type_name -> orch.v1.TunnelPort
-	5,  // 6: orch.v1.TunnelStart.attach:type_name -> orch.v1.TunnelAttach
-	6,  // 7: orch.v1.TunnelStart.archive:type_name -> orch.v1.TunnelArchive
-	3,  // 8: orch.v1.TunnelStart.copy:type_name -> orch.v1.TunnelCopy
-	0,  // 9: orch.v1.TunnelCopy.step:type_name -> orch.v1.TunnelCopy.Step
-	7,  // 10: orch.v1.TunnelCommand.terminal:type_name -> orch.v1.TerminalSize
-	12, // 11: orch.v1.TunnelRequest.volume:type_name -> orch.v1.TunnelVolume
-	6,  // 12: orch.v1.OpenTunnelRequest.archive:type_name -> orch.v1.TunnelArchive
-	9,  // 13: orch.v1.OpenTunnelResponse.task:type_name -> orch.v1.TunnelTask
-	1,  // 14: orch.v1.TunnelService.JoinTunnel:input_type -> orch.v1.TunnelFrame
-	1,  // 15: orch.v1.TunnelService.JoinTunnel:output_type -> orch.v1.TunnelFrame
-	15, // [15:16] is the sub-list for method output_type
-	14, // [14:15] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	9,  // 5: orch.v1.TunnelStart.port:type_name -> orch.v1.TunnelPort
+	6,  // 6: orch.v1.TunnelStart.attach:type_name -> orch.v1.TunnelAttach
+	7,  // 7: orch.v1.TunnelStart.archive:type_name -> orch.v1.TunnelArchive
+	5,  // 8: orch.v1.TunnelStart.console:type_name -> orch.v1.TunnelConsole
+	3,  // 9: orch.v1.TunnelStart.copy:type_name -> orch.v1.TunnelCopy
+	0,  // 10: orch.v1.TunnelCopy.step:type_name -> orch.v1.TunnelCopy.Step
+	8,  // 11: orch.v1.TunnelCommand.terminal:type_name -> orch.v1.TerminalSize
+	4,  // 12: orch.v1.TunnelConsole.command:type_name -> orch.v1.TunnelCommand
+	13, // 13: orch.v1.TunnelRequest.volume:type_name -> orch.v1.TunnelVolume
+	7,  // 14: orch.v1.OpenTunnelRequest.archive:type_name -> orch.v1.TunnelArchive
+	5,  // 15: orch.v1.OpenTunnelRequest.console:type_name -> orch.v1.TunnelConsole
+	10, // 16: orch.v1.OpenTunnelResponse.task:type_name -> orch.v1.TunnelTask
+	1,  // 17: orch.v1.TunnelService.JoinTunnel:input_type -> orch.v1.TunnelFrame
+	1,  // 18: orch.v1.TunnelService.JoinTunnel:output_type -> orch.v1.TunnelFrame
+	18, // [18:19] is the sub-list for method output_type
+	17, // [17:18] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_tunnel_proto_init() }
@@ -1341,15 +1445,16 @@ func file_engine_api_tunnel_proto_init() {
 		(*TunnelStart_Port)(nil),
 		(*TunnelStart_Attach)(nil),
 		(*TunnelStart_Archive)(nil),
+		(*TunnelStart_Console)(nil),
 	}
-	file_engine_api_tunnel_proto_msgTypes[5].OneofWrappers = []any{}
+	file_engine_api_tunnel_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_tunnel_proto_rawDesc), len(file_engine_api_tunnel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

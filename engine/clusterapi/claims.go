@@ -11,11 +11,11 @@ import (
 	"orch/engine/state"
 )
 
-// isClaiming reports whether a command can add to the View.PossibleSpecs of the running stacks. No other command and no
-// loop can, so the rules between stacks hold if these are checked and committed one at a time.
+// isClaiming reports whether a command can add to the View.PossibleSpecs of the running stacks, or to their consoles.
+// No other command and no loop can, so the rules between stacks hold if these are checked and committed one at a time.
 func isClaiming(c *api.Command) bool {
 	return c.GetPutRelease() != nil || c.GetSetStack().GetAction() == api.StackStart ||
-		c.GetSignalRollout().GetSignal() == api.SignalRetry
+		c.GetSignalRollout().GetSignal() == api.SignalRetry || c.GetStartConsole() != nil
 }
 
 // checkClaims returns an error if a command would take a port or a route of another stack, or exceed the caller's
@@ -24,6 +24,8 @@ func (s *Server) checkClaims(ctx context.Context, v state.View, c *api.Command) 
 	switch {
 	case !isClaiming(c):
 		return nil
+	case c.GetStartConsole() != nil:
+		return checkConsole(ctx, v, c.GetStartConsole())
 	case c.GetSetStack() != nil:
 		return checkStart(ctx, v, c.GetSetStack().Name)
 	case c.GetSignalRollout() != nil:

@@ -93,11 +93,20 @@ func (c *confinement) checkGrants(next *api.StackSpec) error {
 }
 
 func (c *confinement) checkLimits(next *api.StackSpec) error {
+	return confine.CheckLimits(c.view.Allowance(c.holder), c.usage(), next)
+}
+
+func (c *confinement) usage() confine.Usage {
 	usage := confine.Usage{Stacks: c.stacks, Nodes: len(c.view.Nodes()), Possible: map[string][]*api.ServiceSpec{}}
 	for _, s := range c.stacks {
 		usage.Possible[s.Name] = c.view.PossibleSpecs(s.Name)
 	}
-	return confine.CheckLimits(c.view.Allowance(c.holder), usage, next)
+	for _, t := range c.view.Consoles() {
+		if stack, _ := spec.SplitServiceID(t.ServiceId); state.Live(t) && spec.Find(c.stacks, stack) != nil {
+			usage.Consoles += float64(c.view.Version(t.ServiceId, t.Version).GetTask().GetResources().GetMemoryLimit())
+		}
+	}
+	return usage
 }
 
 func (c *confinement) refuse(action string, why error) error {

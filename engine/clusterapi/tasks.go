@@ -69,10 +69,13 @@ func selected(v state.View, r *api.ListTasksRequest, node string) (all []*api.Ta
 	default:
 		all = v.Tasks()
 	}
+	if node == "" && r.Service+r.Stack != "" {
+		all = append(all, v.Consoles()...)
+	}
 	return slices.DeleteFunc(all, func(t *api.Task) bool {
 		stack, _ := spec.SplitServiceID(t.ServiceId)
 		return r.Stack != "" && stack != r.Stack || r.Service != "" && t.ServiceId != r.Service ||
-			!r.All && !state.Live(t)
+			!r.All && !state.Live(t) || t.Console != nil && !r.Consoles
 	})
 }
 

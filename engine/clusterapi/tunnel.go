@@ -13,6 +13,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
+	"orch/engine/control/console"
 	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
@@ -44,7 +45,7 @@ func (t checkedTunnel) Receive() (*api.TunnelFrame, error) {
 
 // checkExec returns an error if Linux would refuse the command of a tunnel. start may be nil.
 func (s *Server) checkExec(by ca.Identity, start *api.TunnelStart) error {
-	c := start.GetCommand()
+	c := cmp.Or(start.GetCommand(), start.GetConsole().GetCommand())
 	if c == nil {
 		return nil
 	}
@@ -53,6 +54,11 @@ func (s *Server) checkExec(by ca.Identity, start *api.TunnelStart) error {
 	task := svc.GetSpec().GetTask()
 	if t, _ := runningTask(v, start.Target); t != nil { // the leader reports why there is none
 		svc, task = v.Service(t.ServiceId), v.Version(t.ServiceId, t.Version).GetTask()
+	}
+	if start.GetConsole() != nil {
+		svc = v.Service(start.Target)
+		declared, _ := console.Declared(v, svc, start.GetConsole().Release) // the leader reports this, too
+		task = declared.GetTask()
 	}
 	if svc == nil || task == nil {
 		return nil
@@ -81,14 +87,17 @@ func (s *Server) OpenTunnel(
 	if m.Archive != nil {
 		return s.openArchive(ctx, v, m)
 	}
+	if m.Console != nil {
+		return s.openConsole(ctx, v, m)
+	}
 	if err := s.wakeFor(ctx, v, m); err != nil {
 		return nil, err
 	}
 	t, err := runningTask(v, m.Target)
 	if err != nil {
-		return nil, err
+		return nil, suggestConsole(v, m, err)
 	}
-	stack, service := spec.SplitServiceID(t.ServiceId)
+	stack, _ := spec.SplitServiceID(t.ServiceId)
 	if err := access.MayChange(v, ca.From(ctx), stack); err != nil {
 		return nil, err
 	}
@@ -103,6 +112,14 @@ func (s *Server) OpenTunnel(
 		describe = audit.DescribeRepeated
 	}
 	describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: program(m.Purpose)})
+	return s.enter(ctx, v, m, t, nil)
+}
+
+// enter has the node of a task join a tunnel, and records that as an event. notes are for the operator.
+func (s *Server) enter(
+	ctx context.Context, v state.View, m *api.OpenTunnelRequest, t *api.Task, notes []string,
+) (*connect.Response[api.OpenTunnelResponse], error) {
+	stack, service := spec.SplitServiceID(t.ServiceId)
 	n := v.Node(t.NodeId)
 	if err := s.joinTunnel(ctx, v, m, t.NodeId, "runs "+t.Id, &api.TunnelRequest{TaskId: t.Id}); err != nil {
 		return nil, err
@@ -117,7 +134,7 @@ func (s *Server) OpenTunnel(
 	}
 	runs := v.Version(t.ServiceId, t.Version).GetTask()
 	return connect.NewResponse(&api.OpenTunnelResponse{
-		Task: &api.TunnelTask{Id: t.Id, Node: n.GetName(), Stdin: runs.GetStdin(), Tty: runs.GetTty()},
+		Task: &api.TunnelTask{Id: t.Id, Node: n.GetName(), Stdin: runs.GetStdin(), Tty: runs.GetTty(), Notes: notes},
 	}), nil
 }
 

@@ -95,7 +95,7 @@ func (v vacated) TasksOn(node string) []*api.Task {
 
 func (v vacated) LiveOf(service, node string) (n int) {
 	for _, t := range v.TasksOn(node) {
-		if t.ServiceId == service && state.Live(t) {
+		if t.ServiceId == service && state.IsReplica(t) {
 			n++
 		}
 	}

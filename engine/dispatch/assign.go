@@ -80,6 +80,9 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 		TaskId: t.Id, Desired: t.Desired, Version: t.Version, Slot: t.SlotId, NotBefore: t.NotBefore,
 		CreatedAt: t.CreatedAt, Status: phrase.Worded(t.Status), Hold: t.Hold, Drained: t.Drained,
 	}
+	if as.Console = t.Console != nil; as.Console {
+		as.StopReason = phrase.Worded(t).StopReason
+	}
 	if known {
 		return as
 	}
@@ -89,6 +92,9 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 	}
 	as.Stack, as.Service, as.Labels = svc.Stack, svc.Name, svc.Spec.Labels
 	as.Mode, as.Ports, as.Aliases = svc.Spec.Mode, svc.Spec.Ports, svc.Spec.Aliases
+	if as.Console { // other programs discover the tasks of a service by these
+		as.Labels, as.Ports, as.Aliases = nil, nil, nil
+	}
 	as.StackCreatedAt, as.Run = a.view.Stack(svc.Stack).GetCreatedAt(), t.Run
 	names := state.NamesOf(a.view, t)
 	as.Labels = names.FillMap(as.Labels)

@@ -229,8 +229,12 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 	}
 	part := state.RotationOf(t)
 	task := v.Version(t.ServiceId, t.Version).GetTask()
+	service := t.ServiceId
+	if t.Console != nil { // nodes route its packets, but no name leads to it
+		service += state.ConsoleSuffix
+	}
 	return &api.Endpoint{
-		TaskId: t.Id, ServiceId: t.ServiceId, NodeId: t.NodeId, Address: t.Status.GetAddress(),
+		TaskId: t.Id, ServiceId: service, NodeId: t.NodeId, Address: t.Status.GetAddress(),
 		Draining: part == state.Draining, Starting: part == state.Out,
 		Version: t.Version, HostPorts: task.GetHostPorts(), Resolvers: task.GetDns(),
 		Slot:      strings.TrimPrefix(t.SlotId, t.ServiceId+"."),

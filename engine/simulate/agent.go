@@ -192,6 +192,9 @@ func (a *agent) next(w *World, v state.View, t *api.Task, st *api.TaskStatus) *a
 		}
 		next = api.TaskState_TASK_STATE_STARTING
 	case api.TaskState_TASK_STATE_STARTING:
+		if t.Console != nil { // it is never ready
+			return nil
+		}
 		next = api.TaskState_TASK_STATE_RUNNING
 		if bad && b.after < 0 && !w.held(t.Id, next) {
 			w.spend(image)

@@ -94,6 +94,8 @@ func (w *writer) command(c *api.Command) error {
 		return w.putTicketKeys(k.PutTicketKeys)
 	case *api.Command_StartRun:
 		return w.startRun(k.StartRun)
+	case *api.Command_StartConsole:
+		return w.startConsole(k.StartConsole)
 	case *api.Command_CancelRun:
 		return w.cancelRun(k.CancelRun)
 	case *api.Command_Audited:
@@ -207,7 +209,7 @@ func shallow(t *api.Task) *api.Task {
 		Move: t.Move, Hold: t.Hold, Epoch: t.Epoch, Drained: t.Drained, Addresses: t.Addresses,
 		Unreachable: t.Unreachable, HoldWhy: t.HoldWhy, Note: t.Note, FailingSince: t.FailingSince,
 		Revision: t.Revision, StopReasonPhrase: t.StopReasonPhrase, MovePhrase: t.MovePhrase,
-		HoldWhyPhrase: t.HoldWhyPhrase, NotePhrase: t.NotePhrase, Generations: t.Generations,
+		HoldWhyPhrase: t.HoldWhyPhrase, NotePhrase: t.NotePhrase, Generations: t.Generations, Console: t.Console,
 		Operation: t.Operation, MoveAttempt: t.MoveAttempt, Retried: t.Retried, Cut: t.Cut, Deadline: t.Deadline,
 	}
 }

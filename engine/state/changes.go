@@ -46,6 +46,7 @@ func (w *writer) changes(c *api.Changes) error {
 	for _, id := range c.DeleteTasks {
 		if t := w.Task(id); t != nil {
 			w.delete(taskTable, t)
+			w.forgetConsole(t)
 		}
 	}
 	for _, id := range c.DeleteSlots {
@@ -184,7 +185,7 @@ func (w *writer) changeTask(c *api.TaskChange) {
 
 func (w *writer) deleteService(id string) {
 	svc := w.Service(id)
-	if svc == nil || !svc.Removed || len(w.TasksOf(id)) > 0 {
+	if svc == nil || !svc.Removed || len(w.TasksOf(id))+len(w.ConsolesOf(id)) > 0 {
 		return
 	}
 	for _, s := range w.SlotsOf(id) {

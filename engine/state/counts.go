@@ -10,7 +10,7 @@ import (
 // Counts of tasks, so that placement needn't read them.
 var (
 	liveTasksByNode    = countByNode(Live, nil)
-	liveTasksByService = countByNode(Live, (*api.Task).GetServiceId)
+	liveTasksByService = countByNode(IsReplica, (*api.Task).GetServiceId)
 	changingByNode     = countByNode(Changing, nil)
 	nodesByLoad        = rows.NewRanking(schema, nodeTable, liveTasksByNode)
 

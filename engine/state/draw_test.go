@@ -253,6 +253,9 @@ func (d drawer) aim(command proto.Message) {
 		m.Release = d.Stack(m.Name).GetRelease()
 	case *api.StartRun:
 		m.ServiceId = d.job().GetId()
+	case *api.StartConsole:
+		svc := oneOf(d, d.Services()...)
+		m.ServiceId, m.NodeId, m.Task = svc.GetId(), oneOf(d, d.Nodes()...).GetId(), svc.GetSpec().GetTask()
 	case *api.CancelRun:
 		m.ServiceId = d.job().GetId()
 	case *api.Webhook:

@@ -210,7 +210,7 @@ func (w *writer) forgetVersions(svc *api.Service) {
 	for _, s := range w.SlotsOf(svc.Id) {
 		used[s.Version] = true
 	}
-	for _, t := range w.TasksOf(svc.Id) {
+	for _, t := range append(w.TasksOf(svc.Id), w.ConsolesOf(svc.Id)...) {
 		used[t.Version] = true
 	}
 	for _, v := range w.versionsOf(svc.Id) {

@@ -45,7 +45,7 @@ var Everywhere = Followed{Applied: math.MaxUint64}
 // RotationOf returns the rotation of a task; nil is Out.
 func RotationOf(t *api.Task) Rotation {
 	switch {
-	case !Live(t), t.Status.GetReadySince() == nil, t.Unreachable:
+	case !Live(t), t.Status.GetReadySince() == nil, t.Unreachable, t.Console != nil:
 		return Out
 	case t.Desired == api.TaskDesired_TASK_DESIRED_STOP && t.Drained:
 		return Out

@@ -33,6 +33,8 @@ func (v View) dependent(service string, seen map[string]bool) string {
 	seen[service] = true
 	for _, other := range v.Needing(service) {
 		switch {
+		case slices.ContainsFunc(v.ConsolesOf(other.Id), Wanted):
+			return other.Id
 		case seen[other.Id], v.Idle(other), IsAsleep(other):
 		case !v.isDone(other):
 			return other.Id

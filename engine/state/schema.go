@@ -71,6 +71,7 @@ var (
 	})
 
 	removedStacks        = subset(stackTable, (*api.Stack).GetRemoved)
+	consoleTasks         = subset(taskTable, func(t *api.Task) bool { return t.Console != nil })
 	openReleases         = subset(releaseTable, func(r *api.Release) bool { return r.Outcome == "" })
 	trashedVolumes       = subset(volumeTable, (*api.Volume).InTrash)
 	strayVolumes         = subset(volumeTable, isStray)

@@ -223,7 +223,7 @@ func (v View) SecretUsers() map[string][]string {
 				used[digest] = used[digest] || !svc.Removed
 			}
 		}
-		for _, t := range v.TasksOf(svc.Id) {
+		for _, t := range append(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)...) {
 			if Live(t) {
 				for _, ref := range spec.Revised(v.Version(svc.Id, t.Version).GetTask(), t.Revision).GetSecrets() {
 					used[ref.Digest] = true

@@ -73,7 +73,7 @@ func (v View) usersElsewhere(n *api.Network) (ids []string) {
 	for _, svc := range v.Services() {
 		attached := func(t *api.Task) bool { return Live(t) && t.Addresses[n.Id] != "" }
 		if svc.Stack != n.Stack && (!svc.Removed && (joins(svc.Spec) || joins(svc.StableSpec)) ||
-			slices.ContainsFunc(v.TasksOf(svc.Id), attached)) {
+			slices.ContainsFunc(append(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)...), attached)) {
 			ids = append(ids, svc.Id)
 		}
 	}

@@ -127,6 +127,8 @@ func (w *writer) markServed(row *api.Volume, t *api.Task) {
 func isOnTrial(t *api.Task, svc *api.Service, task *api.TaskSpec) bool {
 	status := t.Status
 	switch {
+	case t.Console != nil:
+		return false
 	case status.GetState() == api.TaskState_TASK_STATE_LOST: // it may still be running
 		return false
 	case t.Run > svc.GetRun().GetNumber(): // the control loop starts the run in the same entry

@@ -51,13 +51,17 @@ func (r *Runtime) resizeContainer(ctx context.Context, name string, sizes <-chan
 	for {
 		select {
 		case size := <-sizes:
-			size = size.OrDefault()
-			to := container.ResizeOptions{Height: uint(size.Rows), Width: uint(size.Columns)}
-			_ = r.docker.ContainerResize(ctx, name, to) // fails once the task has ended
+			r.resize(ctx, name, size)
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+func (r *Runtime) resize(ctx context.Context, name string, size task.Size) {
+	size = size.OrDefault()
+	to := container.ResizeOptions{Height: uint(size.Rows), Width: uint(size.Columns)}
+	_ = r.docker.ContainerResize(ctx, name, to) // fails once the task has ended
 }
 
 // impatient is a writer that calls giveUp when a write takes longer than stalledFor.

@@ -35,7 +35,7 @@ type request struct {
 // containerName is readable, and unique by a hash over cluster and task.
 func containerName(cluster, id string) string {
 	unique := taskfiles.FolderName(cluster + " " + id)
-	plain := taskfiles.FolderName(id)
+	plain := strings.ReplaceAll(taskfiles.FolderName(id), "+", "-") // Docker refuses it
 	return "orch-" + plain[:len(plain)-6] + unique[len(unique)-6:]
 }
 
@@ -45,7 +45,7 @@ func (r *Runtime) build(t *task.Task, networks []attached, volumes map[string]st
 	q := &request{name: containerName(r.cfg.Cluster, t.ID)}
 	q.config = &container.Config{
 		Image: s.Image, Entrypoint: s.Entrypoint, Cmd: s.Command, User: s.User,
-		WorkingDir: s.Workdir, Hostname: s.Hostname, Tty: s.Tty, OpenStdin: s.Stdin,
+		WorkingDir: s.Workdir, Hostname: s.Hostname, Tty: s.Tty, OpenStdin: s.Stdin, StdinOnce: t.Console,
 		Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}, // agent/health asks
 		Labels:      map[string]string{},
 	}
@@ -77,6 +77,10 @@ func (r *Runtime) build(t *task.Task, networks []attached, volumes map[string]st
 		LogConfig: container.LogConfig{
 			Type: "json-file", Config: map[string]string{"max-size": "10m", "max-file": "3"},
 		},
+	}
+	if t.Terminal != nil {
+		size := t.Terminal.OrDefault()
+		q.host.ConsoleSize = [2]uint{uint(size.Rows), uint(size.Columns)}
 	}
 	if driver := s.GetLog().GetDriver(); driver != "" && driver != "json-file" {
 		q.host.LogConfig = container.LogConfig{Type: driver, Config: s.Log.Options}
@@ -268,7 +272,7 @@ func (r *Runtime) hardware() bool {
 
 func (r *Runtime) endpoint(t *task.Task, n attached) *network.EndpointSettings {
 	e := &network.EndpointSettings{}
-	if n.name != "bridge" && r.cfg.Plane == nil { // Docker's default network knows no aliases
+	if n.name != "bridge" && r.cfg.Plane == nil && !t.Console { // Docker's default network knows no aliases
 		e.Aliases = append([]string{t.Service, t.Service + "." + t.Stack}, t.Aliases...)
 	}
 	if ip := net.ParseIP(n.Address).To4(); ip != nil {

@@ -65,6 +65,9 @@ func (r *Runtime) plan(t *task.Task, dir string) (*launch, error) {
 		Dir: s.Workdir, Grace: 10 * time.Second, StopSignal: int(unix.SIGTERM), Stdin: s.Stdin,
 		Cgroup: limits{Name: taskfiles.FolderName(r.cfg.Cluster + " " + t.ID)},
 	}
+	if t.Console {
+		l.Argv, l.Stdin = waitForever, true
+	}
 	if res := s.Resources; res != nil {
 		l.Cgroup.CPU, l.Cgroup.Memory, l.Cgroup.Pids = res.CpusLimitMilli, res.MemoryLimit, res.Pids
 	}
@@ -219,7 +222,7 @@ func (r *Runtime) mount(t *task.Task, l *launch, env map[string]string) error {
 				return err
 			}
 			b.Source = path
-			env["ORCH_MOUNT_"+envName(m.Source)] = path
+			env["ORCH_MOUNT_"+api.EnvName(m.Source)] = path
 		case api.MountTmpfs:
 			b.Source = ""
 		case api.MountBind: // Source is the path on the host
@@ -233,7 +236,7 @@ func (r *Runtime) mount(t *task.Task, l *launch, env map[string]string) error {
 			l.Mounts = append(l.Mounts, b)
 			continue
 		}
-		variable := "ORCH_MOUNT_" + envName(m.Source)
+		variable := "ORCH_MOUNT_" + api.EnvName(m.Source)
 		if m.Type != api.MountVolume {
 			return fmt.Errorf("cannot mount %q: mounts need root for processes", m.Target)
 		}
@@ -252,16 +255,6 @@ func mentions(s *api.TaskSpec, variable string) bool {
 	in := func(text string) bool { return strings.Contains(text, variable) }
 	return slices.ContainsFunc(s.Entrypoint, in) || slices.ContainsFunc(s.Command, in) ||
 		slices.ContainsFunc(slices.Collect(maps.Values(s.Env)), in)
-}
-
-// envName returns name in the form for names of environment variables.
-func envName(name string) string {
-	return strings.Map(func(c rune) rune {
-		if c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' {
-			return c
-		}
-		return '_'
-	}, strings.ToUpper(name))
 }
 
 // writeFiles writes the task's files and returns their paths. As l is written to a disk, what contains secrets goes to
@@ -301,17 +294,18 @@ func placeFiles(t *task.Task, l *launch, env map[string]string, paths []string) 
 		if f.Secret {
 			kind = "SECRET"
 		}
-		env["ORCH_"+kind+"_"+envName(f.Name)] = paths[i]
+		env["ORCH_"+kind+"_"+api.EnvName(f.Name)] = paths[i]
 		if os.Geteuid() == 0 {
 			l.Mounts = append(l.Mounts, bind{Source: paths[i], Target: target, ReadOnly: !f.Writable})
 			continue
 		}
-		if target == taskfiles.DefaultPath(f) || mentions(t.Spec, "ORCH_"+kind+"_"+envName(f.Name)) {
+		if target == taskfiles.DefaultPath(f) || mentions(t.Spec, "ORCH_"+kind+"_"+api.EnvName(f.Name)) {
 			continue // the task doesn't need it at target, as the variable has its path
 		}
 		if !strings.HasPrefix(target, l.Dir+"/") {
 			return fmt.Errorf("cannot put %q at %q: that needs root for processes; "+
-				"without it use a path under the working folder, or $ORCH_%s_%s", f.Name, target, kind, envName(f.Name))
+				"without it use a path under the working folder, or $ORCH_%s_%s",
+				f.Name, target, kind, api.EnvName(f.Name))
 		}
 		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 			return err

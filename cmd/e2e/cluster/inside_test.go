@@ -11,7 +11,7 @@ import (
 )
 
 // A command in a task depends on its task, its node, the engine that it was started at and the permission of its
-// operator, and on nothing else.
+// operator, and on nothing else. The same holds for a console.
 func TestWhatACommandInATaskOutlives(t *testing.T) {
 	f := newFleet(t)
 	f.three()
@@ -37,6 +37,7 @@ func TestWhatACommandInATaskOutlives(t *testing.T) {
 
 	f.refused(at, "may only view", "exec", "--context", "vera", task, "true")
 	f.refused(at, "may only view", "port-forward", "--context", "vera", task, "0:80")
+	f.refused(at, "may only view", "console", "--context", "vera", "web/app", "true")
 	anns := e2e.TalkTo(t, f.command(at, "exec", "--context", "ann", "-i", task, "cat"))
 	anns.Echoes("allowed")
 	f.on(at, "operator", "rm", "ann")
@@ -47,18 +48,26 @@ func TestWhatACommandInATaskOutlives(t *testing.T) {
 	name := f.word + "-command"
 	c := e2e.TalkTo(t, f.command(at, "exec", "-i", task, "sh", "-c", script, name))
 	c.Echoes("before")
+	f.on(at, "node", "pause", lead)
+	f.on(at, "node", "pause", at)
+	console := e2e.TalkTo(t, f.command(at, "console", "web/app", "sh", "-c", script, name))
+	console.Echoes("before")
+	f.on(at, "node", "activate", lead)
+	f.on(at, "node", "activate", at)
 	f.kill(lead)
 	c.Echoes("without a leader")
 	if out := f.on(at, "exec", task, "echo", "new"); out != "new\n" {
 		t.Errorf("a new command printed %q", out)
 	}
 	c.Echoes("after")
+	console.Echoes("after")
 	f.start(lead)
 	f.up(at, "n1", "n2", "n3")
 
 	pid := f.pid(node)
 	e2e.Must(t, syscall.Kill(pid, syscall.SIGSTOP))
 	c.Ends("the connection to the task's node was lost")
+	console.Ends("the connection to the task's node was lost")
 	f.doctor(at).Finds("node " + node + ": it has been down")
 	e2e.Must(t, syscall.Kill(pid, syscall.SIGCONT))
 	f.up(at, node)

@@ -12,6 +12,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/engine/clusterapi"
+	"orch/engine/control/console"
 	"orch/engine/control/rotate"
 	"orch/engine/control/scale"
 	"orch/engine/image/keep"
@@ -69,7 +70,7 @@ func newCluster() *cluster {
 	}
 	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
 	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.committed, true, true, true
-	c.Loops = append(c.Loops, rotate.Planner{Key: c.key}.Next, grants.Upgrade{Key: c.key}.Next, keep.Next)
+	c.Loops = append(c.Loops, rotate.Planner{Key: c.key}.Next, grants.Upgrade{Key: c.key}.Next, keep.Next, console.Next)
 	c.api = c.handler()
 	c.Break("app:bad", crash, -1, -1)
 	c.Fate = func(t *api.Task) (f simulate.Fate) {

@@ -45,6 +45,7 @@ var steps = []step{
 	{"RunJob", 3, "orch job run STACK/{report|migrate} --detach"},
 	{"CancelJob", 2, "orch job cancel STACK/{report|migrate}"},
 	{"OpenTunnel", 3, "exec SERVICE"},
+	{"OpenTunnel", 5, "console SERVICE"},
 
 	{"MoveVolume", 8, "orch volume move VOLUME {|NODE} --detach"},
 	{"CancelVolumeOperation", 3, "orch volume move VOLUME --cancel"},

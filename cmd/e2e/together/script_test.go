@@ -139,6 +139,9 @@ func (c *cluster) command(ctx context.Context, words []string, out *strings.Buil
 		_, err = client.ImportVolume(ctx, connect.NewRequest(&api.VolumeRequest{Volume: args[0]}))
 	case "exec":
 		_, err = client.OpenTunnel(ctx, connect.NewRequest(&api.OpenTunnelRequest{Engine: hosts[0], Target: args[0]}))
+	case "console": // nobody closes it
+		r := &api.OpenTunnelRequest{Engine: hosts[0], Target: args[0], Console: &api.TunnelConsole{}}
+		_, err = client.OpenTunnel(ctx, connect.NewRequest(r))
 	case "rotate-everywhere": // `orch secret rotate` only does this for a secret of several stacks
 		r := &api.StartSecretRotationRequest{Name: args[0], Value: []byte(c.Now.String())}
 		_, err = client.StartSecretRotation(ctx, connect.NewRequest(r))

@@ -17,7 +17,7 @@ import (
 
 // PrintTasks prints the tasks that a request selects; output is table, wide or json.
 func PrintTasks(cmd *cobra.Command, client clients.Cluster, request *api.ListTasksRequest, output string) error {
-	request.Summaries = output != "json"
+	request.Summaries, request.Consoles = output != "json", true
 	r, err := client.ListTasks(cmd.Context(), connect.NewRequest(request))
 	if err != nil {
 		return err

@@ -120,7 +120,7 @@ func waitDrained(cmd *cobra.Command, client clients.Cluster, node string, timeou
 
 // remainingOn returns the tasks that are left on a node, or else the sleeping services; "" if there are none.
 func remainingOn(ctx context.Context, client clients.Cluster, node string) (string, error) {
-	tasks, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{}))
+	tasks, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Consoles: true}))
 	if err != nil {
 		return "", err
 	}

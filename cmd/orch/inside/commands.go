@@ -6,6 +6,6 @@ import "github.com/spf13/cobra"
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
-		execCommand(), attachCommand(), copyCommand(), forwardCommand(),
+		execCommand(), consoleCommand(), attachCommand(), copyCommand(), forwardCommand(),
 	}
 }

@@ -15,9 +15,10 @@ import (
 
 // execOptions are the flags of `orch exec`.
 type execOptions struct {
-	stdin, terminal bool
-	user, workdir   string
-	env             []string
+	stdin, terminal       bool
+	isConsole, noTerminal bool // for `orch console`
+	user, workdir         string
+	env                   []string
 }
 
 func execCommand() *cobra.Command {
@@ -49,6 +50,11 @@ the task.`,
 		}
 		return run(cmd, client, &api.TunnelStart{Target: args[0], What: &api.TunnelStart_Command{Command: c}})
 	})
+	o.addFlags(cmd)
+	return cmd
+}
+
+func (o *execOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SetInterspersed(false) // what follows the task belongs to the command
 	f.BoolVarP(&o.stdin, "interactive", "i", false, "pass standard input to the command")
@@ -56,7 +62,6 @@ the task.`,
 	f.StringVarP(&o.user, "user", "u", "", "`user[:group]` to run as (default: the task's)")
 	f.StringVarP(&o.workdir, "workdir", "w", "", "`folder` to run in (default: the task's)")
 	f.StringArrayVarP(&o.env, "env", "e", nil, "set a variable, `NAME=VALUE`; NAME alone copies it from this shell")
-	return cmd
 }
 
 // command returns the command that the arguments after the task ask for.
@@ -69,8 +74,8 @@ func (o *execOptions) command(argv []string) (*api.TunnelCommand, error) {
 	c := &api.TunnelCommand{Argv: argv, User: o.user, Workdir: o.workdir, Stdin: o.stdin}
 	input, output := term.IsTerminal(int(os.Stdin.Fd())), term.IsTerminal(int(os.Stdout.Fd()))
 	terminal := o.terminal
-	if len(argv) == 0 { // a shell needs an input
-		c.Stdin, terminal = true, terminal || input && output
+	if len(argv) == 0 || o.isConsole { // a shell needs an input
+		c.Stdin, terminal = true, terminal || input && output && !o.noTerminal
 	}
 	if terminal && c.Stdin && !input {
 		return nil, cli.Exit(2, "orch: standard input is not a terminal: leave out -t")

@@ -1,6 +1,7 @@
 package inside
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,8 +29,12 @@ const maxInterrupts = 2
 // run connects this process's streams with a command in a task, or with the task's own program, and returns the exit
 // code of that as an error.
 func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) error {
-	target, c := start.Target, start.GetCommand()
-	endWait := explainWait(cmd.ErrOrStderr(), target)
+	target, c := start.Target, cmp.Or(start.GetCommand(), start.GetConsole().GetCommand())
+	explain := explainWait
+	if start.GetConsole() != nil {
+		explain = explainConsoleWait
+	}
+	endWait := explain(cmd.ErrOrStderr(), target)
 	l, err := tunnels.Open(cmd.Context(), client, start)
 	endWait()
 	if err != nil {
@@ -38,6 +43,9 @@ func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) err
 	defer l.Close()
 	if _, attempt := cutTask(target); !attempt && !strings.HasPrefix(l.Task.Id, target+"#") {
 		fmt.Fprintf(cmd.ErrOrStderr(), "orch: in %s on node %s\n", l.Task.Id, l.Task.Node)
+	}
+	for _, note := range l.Task.Notes {
+		fmt.Fprintln(cmd.ErrOrStderr(), "orch:", term.Line(note))
 	}
 	attached := c == nil
 	if attached {
@@ -87,6 +95,9 @@ func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) err
 	case result.TaskEnded && attached:
 		reset()
 		return cli.Exit(int(result.ExitCode), fmt.Sprintf("orch: %s has ended", l.Task.Id))
+	case result.TaskEnded && start.GetConsole() != nil:
+		reset()
+		return cli.Exit(int(result.ExitCode), "orch: "+result.Error)
 	case result.TaskEnded:
 		reset()
 		return cli.Exit(int(result.ExitCode), fmt.Sprintf("orch: %s ended, and the command with it", l.Task.Id))

@@ -97,7 +97,7 @@ func forceFlag(cmd *cobra.Command, force *bool) {
 
 // removalQuestion returns the question before a stack is removed. It names the volumes that go to the trash.
 func removalQuestion(ctx context.Context, client clients.Cluster, stack string) (string, error) {
-	tasks, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Stack: stack}))
+	tasks, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Stack: stack, Consoles: true}))
 	if err != nil {
 		return "", err
 	}

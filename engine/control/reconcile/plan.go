@@ -73,7 +73,7 @@ func (s *service) plan() *Plan {
 	svc, stack := s.svc, s.view.Stack(s.svc.Stack)
 	switch {
 	case svc.Removed:
-		if gone := s.stopAll(phrase.ServiceRemoved); gone && s.mayComeBack() {
+		if gone := s.stopAll(phrase.ServiceRemoved); gone && (s.mayComeBack() || len(s.view.ConsolesOf(svc.Id)) > 0) {
 			s.clear()
 		} else if gone {
 			s.forget()

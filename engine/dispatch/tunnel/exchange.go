@@ -4,6 +4,7 @@
 package tunnel
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -92,6 +93,10 @@ func (x *Exchange) Operator(ctx context.Context, stream frames) error {
 // as it says that the service is waking. The node does nothing before it gets the first frame, so nothing happens
 // twice.
 func (x *Exchange) open(ctx context.Context, start *api.TunnelStart) (*tunnel, *api.TunnelTask, error) {
+	var console *api.TunnelConsole
+	if c := start.GetConsole(); c != nil {
+		console = &api.TunnelConsole{Release: c.Release}
+	}
 	for deadline := time.Now().Add(openWithin); ; {
 		within, stop := context.WithDeadline(ctx, deadline)
 		own, end := context.WithCancel(ctx)
@@ -99,7 +104,7 @@ func (x *Exchange) open(ctx context.Context, start *api.TunnelStart) (*tunnel, *
 		id := x.add(t)
 		task, err := x.Open(within, &api.OpenTunnelRequest{
 			Id: id, Engine: x.Engine, Target: start.Target, Purpose: purpose(start), Repeats: start.GetPort() != nil,
-			Archive: start.GetArchive(),
+			Archive: start.GetArchive(), Console: console,
 		})
 		stop()
 		joined := x.take(id) == nil
@@ -235,6 +240,9 @@ func purpose(s *api.TunnelStart) string {
 			text += ", as " + k.Command.User
 		}
 		return text
+	case *api.TunnelStart_Console:
+		command := cmp.Or(k.Console.Command, &api.TunnelCommand{})
+		return purpose(&api.TunnelStart{What: &api.TunnelStart_Command{Command: command}})
 	case *api.TunnelStart_Attach:
 		return "attach"
 	case *api.TunnelStart_Port:

@@ -10,7 +10,7 @@ import (
 // before its tasks have stopped, and the successor would start at once.
 func runsSingleton(v state.View, node string) error {
 	for _, t := range v.TasksOn(node) {
-		if svc := v.Service(t.ServiceId); state.Live(t) && svc.GetSpec().GetAtMostOne() {
+		if svc := v.Service(t.ServiceId); state.IsReplica(t) && svc.GetSpec().GetAtMostOne() {
 			return fmt.Errorf("this node can't leave: it runs %s, which has at_most_one and must end first: "+
 				"run `orch node drain %s --wait`, or `orch stack stop %s`", t.Id, v.Node(node).GetName(), svc.Stack)
 		}

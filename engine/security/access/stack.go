@@ -93,6 +93,8 @@ func MayPropose(v state.View, id ca.Identity, c *api.Command) error {
 		stack, _ = spec.SplitServiceID(k.SetScale.ServiceId)
 	case *api.Command_StartRun:
 		stack, _ = spec.SplitServiceID(k.StartRun.ServiceId)
+	case *api.Command_StartConsole:
+		stack, _ = spec.SplitServiceID(k.StartConsole.ServiceId)
 	case *api.Command_CancelRun:
 		stack, _ = spec.SplitServiceID(k.CancelRun.ServiceId)
 	}

@@ -20,6 +20,7 @@ type Usage struct {
 	Nodes  int              // of the cluster, each of which may run a task of a global service
 	// Possible has, by stack, the specs that queued releases and automatic rollbacks can give its services.
 	Possible map[string][]*api.ServiceSpec
+	Consoles float64 // the sum of the memory limits of the open consoles in these stacks, in bytes
 }
 
 // CheckLimits returns the limits of an allowance that a stack's next specification exceeds, joined, or nil. A holder
@@ -77,8 +78,9 @@ func allowsHost(patterns []string, host string) bool {
 	})
 }
 
+const unlimited = "has no memory limit, which every task needs here: add resources(memory_limit = ...)"
+
 func checkMemory(a *api.Allowance, u Usage, old, next *api.StackSpec, add func(origin, format string, args ...any)) {
-	const unlimited = "has no memory limit, which every task needs here: add resources(memory_limit = ...)"
 	for _, svc := range next.Services {
 		if svc.Task.GetResources().GetMemoryLimit() <= 0 {
 			add(svc.Origin, "service %q %s", svc.Name, unlimited)
@@ -89,18 +91,43 @@ func checkMemory(a *api.Allowance, u Usage, old, next *api.StackSpec, add func(o
 			}
 		}
 	}
-	own, others := memory(next.Services, u.Nodes), 0.0
-	for _, s := range u.Stacks {
-		if s != old {
-			others += memory(slices.Concat(s.Services, u.Possible[s.Name]), u.Nodes)
-		}
-	}
+	own, others := memory(next.Services, u.Nodes), u.memoryWithout(old)
 	if own+others > float64(a.Memory) && own > memory(old.GetServices(), u.Nodes) {
-		size := func(bytes float64) string { return bytesize.Format(uint64(min(bytes, 1<<63))) }
-		add("", "the stack's tasks may use %s of memory and the other stacks %s, and the limit for all is %s: lower "+
-			"memory_limit or replicas, or %s", size(own), size(others), size(float64(a.Memory)),
+		rest := "stacks"
+		if u.Consoles > 0 {
+			rest += " and open consoles"
+		}
+		add("", "the stack's tasks may use %s of memory and the other %s %s, and the limit for all is %s: lower "+
+			"memory_limit or replicas, or %s", size(own), rest, size(others), size(float64(a.Memory)),
 			raise(a, "--memory", fmt.Sprintf("%.0fMi", (own+others)/(1<<20)+0.5)))
 	}
+}
+
+// CheckConsole returns an error if one more console would exceed the memory of an allowance. a may be nil.
+func CheckConsole(a *api.Allowance, u Usage, task *api.TaskSpec) error {
+	switch own, others := float64(task.GetResources().GetMemoryLimit()), u.memoryWithout(nil); {
+	case a.GetMemory() <= 0:
+	case own <= 0:
+		return errors.New("the service " + unlimited)
+	case own+others > float64(a.Memory):
+		return fmt.Errorf("it may use %s of memory and the stacks and open consoles %s, and the limit for all is %s: "+
+			"close a console, scale a service down, or %s", size(own), size(others), size(float64(a.Memory)),
+			raise(a, "--memory", fmt.Sprintf("%.0fMi", (own+others)/(1<<20)+0.5)))
+	}
+	return nil
+}
+
+func size(bytes float64) string { return bytesize.Format(uint64(min(bytes, 1<<63))) }
+
+// memoryWithout returns the memory of the consoles, and of all stacks but one, which may be nil.
+func (u Usage) memoryWithout(stack *api.StackSpec) float64 {
+	sum := u.Consoles
+	for _, s := range u.Stacks {
+		if s != stack {
+			sum += memory(slices.Concat(s.Services, u.Possible[s.Name]), u.Nodes)
+		}
+	}
+	return sum
 }
 
 // memory returns the sum of the memory limits of a stack's tasks, in bytes. A float can't overflow. If a service has

@@ -1,0 +1,126 @@
+package docker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/pkg/stdcopy"
+	"google.golang.org/protobuf/proto"
+
+	"orch/agent/task"
+	"orch/engine/api"
+)
+
+const (
+	// consoleStartTimeout is how long Docker may take to create and start a console.
+	consoleStartTimeout = 2 * time.Minute
+	// noDetachKeys are keys that nobody types. Docker's own would hold back Ctrl-P, which shells use for their history.
+	noDetachKeys = "ctrl-^,ctrl-@,ctrl-^,ctrl-_,ctrl-^,ctrl-]"
+)
+
+// Console implements worker.Runtime. Like `docker run`, it attaches to the container before it starts it.
+func (r *Runtime) Console(
+	ctx context.Context, t *task.Task, c *task.Command, started func(task.Observed),
+) (int, error) {
+	t = withCommand(t, c)
+	defer r.use(t.Stacks())()
+	// A call that is canceled could create the container after its removal.
+	starting, cancel := context.WithTimeout(context.WithoutCancel(ctx), consoleStartTimeout)
+	defer cancel()
+	id, err := r.create(starting, t)
+	if err != nil {
+		return -1, fmt.Errorf("cannot create task %q: %w", t.ID, r.plain(err))
+	}
+	conn, err := r.docker.ContainerAttach(ctx, id, container.AttachOptions{
+		Stream: true, Stdin: c.Stdin != nil, Stdout: true, Stderr: true, DetachKeys: noDetachKeys,
+	})
+	if err != nil {
+		return -1, fmt.Errorf("cannot attach to task %q: %w", t.ID, r.plain(err))
+	}
+	var work sync.WaitGroup
+	defer work.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	context.AfterFunc(ctx, conn.Close)
+	if err := r.startContainer(starting, id); err != nil {
+		code, err := notStarted(programIn(err.Error()), networkError(r.plain(err)).Error())
+		return code, fmt.Errorf("cannot start task %q: %w", t.ID, err)
+	}
+	seen, err := r.Inspect(ctx, t.ID)
+	if err != nil {
+		return -1, err
+	}
+	started(seen)
+	if c.Terminal != nil {
+		r.resize(ctx, id, *c.Terminal) // Docker before version 23 ignores the initial size
+		work.Go(func() { r.resizeContainer(ctx, id, c.Sizes) })
+	}
+	work.Go(func() { r.passSignals(ctx, t.ID, c.Signals) })
+	if c.Stdin != nil {
+		defer c.Stdin.Close()
+		work.Go(func() {
+			_, _ = io.Copy(conn.Conn, c.Stdin) // fails if the command doesn't read all of it
+			_ = conn.CloseWrite()
+		})
+	}
+	if c.Terminal != nil {
+		_, err = io.Copy(c.Stdout, conn.Reader)
+	} else {
+		_, err = stdcopy.StdCopy(c.Stdout, c.Stderr, conn.Reader)
+	}
+	if err != nil && !errors.Is(err, syscall.ECONNRESET) { // which only means that some input was left
+		return -1, err
+	}
+	switch seen, err = r.Wait(ctx, t.ID); {
+	case err != nil:
+	case seen.Phase != task.Exited:
+		err = errors.New("something other than orch has removed its container")
+	case seen.Error != "":
+		err = errors.New(seen.Error)
+	}
+	return int(seen.Code()), err
+}
+
+// withCommand returns a copy of a console's task that runs an operator's command, and keeps no log.
+func withCommand(t *task.Task, c *task.Command) *task.Task {
+	own, s := *t, proto.CloneOf(t.Spec)
+	own.Spec, own.Terminal = s, c.Terminal
+	if s.Command = c.Argv; c.SkipEntrypoint {
+		s.Entrypoint, s.Command = c.Argv, nil
+	}
+	s.User, s.Workdir = cmp.Or(c.User, s.User), cmp.Or(c.Workdir, s.Workdir)
+	s.Stdin, s.Tty, s.Log = c.Stdin != nil, c.Terminal != nil, &api.LogPolicy{Driver: "none"}
+	for _, e := range c.Env {
+		name, value, _ := strings.Cut(e, "=")
+		proto.Merge(s, &api.TaskSpec{Env: map[string]string{name: value}})
+	}
+	return &own
+}
+
+// programIn returns the program that a reason for notStarted names. It may be the entrypoint of the image.
+func programIn(reason string) string {
+	_, rest, _ := strings.Cut(reason, `exec: "`)
+	name, _, _ := strings.Cut(rest, `"`)
+	return cmp.Or(name, "such program")
+}
+
+// passSignals sends signals to a task's first process until ctx ends.
+func (r *Runtime) passSignals(ctx context.Context, id string, signals <-chan task.Signal) {
+	for {
+		select {
+		case s := <-signals:
+			_ = r.Signal(ctx, id, strconv.Itoa(int(s))) // fails once the task has ended
+		case <-ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/agent/task"
+	"orch/engine/api"
+)
+
+const (
+	// consoleTimeout is how long the task of a console and its tunnel wait for each other.
+	consoleTimeout = 30 * time.Second
+	// consolePoll is how often a tunnel looks for its task.
+	consolePoll = 20 * time.Millisecond
+	// consoleRemoveTimeout is how long the removal of a console may delay its result, or the end of the agent.
+	consoleRemoveTimeout = 15 * time.Second
+)
+
+// consoleRequest is the command of a console, with its result.
+type consoleRequest struct {
+	ctx     context.Context // ends with the tunnel
+	command *task.Command
+	done    chan struct{} // closed once exit and err are set
+	exit    int
+	err     error
+}
+
+// Console runs an operator's command as the console with this id, which may not be assigned yet. It removes the task
+// when the command or ctx ends. The error wraps task.ErrEnded if the cluster has ended it.
+func (w *Worker) Console(ctx context.Context, id string, c *task.Command) (exit int, err error) {
+	r := &consoleRequest{ctx: ctx, command: c, done: make(chan struct{})}
+	for late := time.After(consoleTimeout); ; {
+		var operator chan<- *consoleRequest
+		switch a, _ := w.running(id); {
+		case a == nil:
+		case !a.t.Console: // an older leader has chosen a task of the service
+			return -1, errors.New("consoles need a newer orch on all engines: run `orch upgrade`")
+		case a.over():
+			return killed, a.consoleEnded()
+		default:
+			operator = a.operator
+		}
+		select {
+		case operator <- r:
+			<-r.done
+			return r.exit, r.err
+		case <-time.After(consolePoll):
+		case <-late:
+			return -1, fmt.Errorf("task %q has not reached its node within %s: try again", id, consoleTimeout)
+		case <-ctx.Done():
+			return -1, ctx.Err()
+		}
+	}
+}
+
+// console takes the task of a console to its end. It is never retried, and one that an earlier agent has started is
+// only removed, as its tunnel is gone.
+func (a *actor) console(ctx context.Context) {
+	_, act := a.next(ctx, task.Observed{})
+	defer act.cancel()
+	a.mu.Lock()
+	a.idle, a.tried = false, true
+	a.mu.Unlock()
+	respond := func() {}
+	if act.action == task.Prepare {
+		select {
+		case r := <-a.operator:
+			if r.exit, r.err = a.runConsole(act.ctx, r); r.err != nil && act.ctx.Err() != nil {
+				r.exit, r.err = killed, a.consoleEnded()
+			} else if r.err != nil {
+				r.err = errors.New(a.t.Secrets.Conceal(r.err.Error()))
+			}
+			respond = sync.OnceFunc(func() { close(r.done) })
+		case <-time.After(consoleTimeout):
+		case <-act.ctx.Done():
+		}
+	}
+	defer respond()
+	for {
+		err := a.removeConsole(ctx)
+		if err == nil {
+			a.finish(api.TaskState_TASK_STATE_STOPPED, "", task.Observed{})
+			return
+		}
+		respond()
+		a.note("cannot remove it: " + err.Error())
+		if a.rest(ctx, retry); ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// consoleEnded returns the error for a console that the cluster has ended.
+func (a *actor) consoleEnded() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return fmt.Errorf("%w: %s", task.ErrEnded, cmp.Or(a.stopReason, "its node is stopping, or was cut off"))
+}
+
+// runConsole prepares the task and runs a command as its program.
+func (a *actor) runConsole(ctx context.Context, r *consoleRequest) (exit int, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.ctx, cancel)()
+	t, c := *a.t, *r.command
+	if c.Stdout = (abortable{ctx, c.Stdout}); c.Stderr != nil {
+		c.Stderr = abortable{ctx, c.Stderr}
+	}
+	if err := t.CheckSecrets(); err != nil {
+		return -1, err
+	}
+	if a.w.Volumes != nil && len(t.Spec.Mounts) > 0 {
+		if t.Claims, err = a.w.Volumes.Admit(ctx, &t, true); err != nil {
+			return -1, err
+		}
+	}
+	a.update(func(s *api.TaskStatus) { s.State = api.TaskState_TASK_STATE_PREPARING })
+	if err := a.runtime.Prepare(ctx, &t, progressTo(&c)); err != nil {
+		return -1, err
+	}
+	leave, err := a.w.gate.enter(ctx, a.t, false)
+	if err != nil {
+		return -1, err
+	}
+	leave = sync.OnceFunc(leave)
+	defer leave()
+	return a.runtime.Console(ctx, &t, &c, func(seen task.Observed) {
+		defer leave()
+		a.mu.Lock()
+		a.namespace, a.processes = seen.Namespace, seen.Processes
+		a.mu.Unlock()
+		a.update(func(s *api.TaskStatus) {
+			s.State, s.StartedAt = api.TaskState_TASK_STATE_RUNNING, timestamppb.New(seen.StartedAt)
+			s.RuntimeId, s.ImageId, s.Address = seen.RuntimeID, seen.ImageID, seen.Address
+		})
+	})
+}
+
+// removeConsole kills and deletes the task, also if ctx has ended.
+func (a *actor) removeConsole(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), consoleRemoveTimeout)
+	defer cancel()
+	leave, err := a.w.gate.enter(ctx, a.t, false) // this is no reason to fail a backup
+	if err != nil {
+		return err
+	}
+	defer leave()
+	return a.runtime.Remove(ctx, a.t.ID)
+}

@@ -1,0 +1,51 @@
+package worker
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"orch/agent/task"
+)
+
+// abortable is a writer that fails once ctx ends, even if it is blocked. So an operator who reads no output can't keep
+// a console from ending.
+type abortable struct {
+	ctx context.Context
+	to  io.Writer
+}
+
+// Write implements io.Writer.
+func (w abortable) Write(p []byte) (int, error) {
+	p, written := bytes.Clone(p), make(chan error, 1)
+	go func() { // ends with the tunnel at the latest
+		_, err := w.to.Write(p)
+		written <- err
+	}()
+	select {
+	case err := <-written:
+		if err != nil {
+			return 0, err
+		}
+		return len(p), nil
+	case <-w.ctx.Done():
+		return 0, w.ctx.Err()
+	}
+}
+
+// progressTo returns a function that shows the progress of a slow preparation to the operator of a command.
+func progressTo(c *task.Command) func(string) {
+	last := time.Now()
+	return func(text string) {
+		if time.Since(last) < progressEvery {
+			return
+		}
+		if last = time.Now(); c.Terminal != nil {
+			fmt.Fprintf(c.Stdout, "orch: %s\r\n", text)
+		} else {
+			fmt.Fprintf(c.Stderr, "orch: %s\n", text)
+		}
+	}
+}

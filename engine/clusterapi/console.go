@@ -1,0 +1,131 @@
+package clusterapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
+	"orch/engine/control/console"
+	"orch/engine/security/audit"
+	"orch/engine/security/ca"
+	"orch/engine/security/confine"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// maxConsoles is how many consoles a service may have at a time.
+const maxConsoles = 20
+
+// openConsole creates the task of a console, and has its node join a tunnel. If that fails, the node gives the task up.
+func (s *Server) openConsole(
+	ctx context.Context, v state.View, m *api.OpenTunnelRequest,
+) (*connect.Response[api.OpenTunnelResponse], error) {
+	svc := v.Service(m.Target)
+	if svc == nil {
+		return nil, notFound(v, "service", m.Target)
+	}
+	refuse := func(why error) error {
+		return connect.NewError(connect.CodeFailedPrecondition,
+			fmt.Errorf("cannot open a console of %s: %w", svc.Id, why))
+	}
+	if err := s.mayChange(ctx, svc.Stack); err != nil {
+		return nil, err
+	}
+	if err := draft.CheckStarted(v, svc.Id); err != nil {
+		return nil, refuse(err)
+	}
+	declared, err := console.Declared(v, svc, m.Console.Release)
+	if err != nil {
+		return nil, refuse(err)
+	}
+	if err := mayOpenConsole(ctx, v, svc, declared.Task); err != nil {
+		return nil, err
+	}
+	start, notes, err := console.Open(v, svc, declared)
+	if err != nil {
+		return nil, refuse(err)
+	}
+	if err := s.wakeNeeds(ctx, v, svc, m.Purpose, map[string]bool{}); err != nil {
+		return nil, err
+	}
+	start.Operator = ca.From(ctx).ID
+	start.Number = 100_000 + uint64(crc32.ChecksumIEEE(fmt.Append(nil, m.Id, v.Index())))%900_000 // six digits
+	t := &api.Task{Id: state.ConsoleID(svc.Id, start.Number), ServiceId: svc.Id, NodeId: start.NodeId}
+	audit.Describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: program(m.Purpose)})
+	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_StartConsole{StartConsole: start}}); err != nil {
+		return nil, err
+	}
+	newest := v.Stack(svc.Stack).Release
+	if other, _ := console.Declared(v, svc, newest); m.Console.Release == 0 && other != nil &&
+		spec.Version(other.Task) != spec.Version(declared.Task) {
+		notes = append(notes, fmt.Sprintf("this is not the newest version of %s: --release %d selects that one",
+			svc.Id, newest))
+	}
+	return s.enter(ctx, v, m, t, notes)
+}
+
+// mayOpenConsole returns an error unless the caller could enter a task of a service. The task may be of an earlier
+// release, and gets its volumes as the service has them now, so both versions count.
+func mayOpenConsole(ctx context.Context, v state.View, svc *api.Service, task *api.TaskSpec) error {
+	if err := mayEnter(ctx, v, svc.Id, task); err != nil {
+		return err
+	}
+	current, _ := console.Declared(v, svc, 0) // only fails for a release
+	return mayEnter(ctx, v, svc.Id, current.Task)
+}
+
+// wakeNeeds is wakeFor for all that a service depends on, as far as the caller may enter it. The rest wakes once the
+// console exists.
+func (s *Server) wakeNeeds(
+	ctx context.Context, v state.View, svc *api.Service, purpose string, seen map[string]bool,
+) (waking error) {
+	for _, id := range state.Needs(svc) {
+		other := v.Service(id)
+		if seen[id] || other == nil {
+			continue
+		}
+		seen[id] = true
+		for _, err := range []error{
+			s.wakeFor(ctx, v, &api.OpenTunnelRequest{Target: id, Purpose: purpose}),
+			s.wakeNeeds(ctx, v, other, purpose, seen),
+		} {
+			if err != nil && connect.CodeOf(err) != connect.CodePermissionDenied {
+				waking = err
+			}
+		}
+	}
+	return waking
+}
+
+// checkConsole returns an error if one more console would exceed the limits of its service or of the caller.
+func checkConsole(ctx context.Context, v state.View, start *api.StartConsole) error {
+	if len(v.ConsolesOf(start.ServiceId)) >= maxConsoles {
+		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
+			"service %s has %d consoles, which is the limit: close one; `orch ps` shows who has opened them",
+			start.ServiceId, maxConsoles))
+	}
+	c := confinementOf(ctx, v)
+	if c == nil {
+		return nil
+	}
+	return c.refuse(fmt.Sprintf("open a console of %q", start.ServiceId),
+		confine.CheckConsole(v.Allowance(c.holder), c.usage(), start.Task))
+}
+
+// suggestConsole adds the way out to the error for a tunnel whose target has no running task.
+func suggestConsole(v state.View, m *api.OpenTunnelRequest, err error) error {
+	id, _, _ := strings.Cut(m.Target, ".")
+	var refusal *connect.Error
+	if svc := v.Service(id); m.Repeats || svc == nil || svc.Removed || v.Stack(svc.Stack).GetStopped() ||
+		!errors.As(err, &refusal) || refusal.Code() != connect.CodeFailedPrecondition {
+		return err
+	}
+	return connect.NewError(refusal.Code(),
+		fmt.Errorf("%s; `orch console %s` opens a shell in a new task", refusal.Message(), id))
+}

@@ -1,0 +1,140 @@
+// Package console decides what the task of `orch console` gets of its service, where it runs, and when the cluster ends
+// it. It is pure.
+package console
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/schedule"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// since is the command set since which agents know consoles. An older one would start the service's own command.
+const since = 12
+
+// Declared returns a service as a release declares it. Without a release, that is the last specification that has
+// worked, or else the newest. svc may be nil.
+func Declared(v state.View, svc *api.Service, release uint64) (*api.ServiceSpec, error) {
+	if release == 0 {
+		return cmp.Or(svc.GetStableSpec(), svc.GetSpec()), nil
+	}
+	if s := spec.Find(v.Release(svc.GetStack(), release).GetSpec().GetServices(), svc.GetName()); s != nil {
+		return s, nil
+	}
+	return nil, fmt.Errorf("there is no release %d with service %s: `orch stack releases %s` lists the kept ones",
+		release, svc.GetId(), svc.GetStack())
+}
+
+// Open returns the command that starts a console with a specification of a service, without its number and operator.
+// The notes say what the console lacks. The error says why no node fits.
+func Open(v state.View, svc *api.Service, s *api.ServiceSpec) (c *api.StartConsole, notes []string, err error) {
+	task, notes := taskOf(s.Task)
+	r := request(v, svc, s, task)
+	var d schedule.Decision
+	for _, h := range homes(v, svc, s.Task) {
+		r.Pin = h.node
+		if d = schedule.Place(v, []schedule.Request{r})[0]; d.Node != "" {
+			c = &api.StartConsole{ServiceId: svc.Id, SlotId: h.slot, NodeId: d.Node, Task: task}
+			if svc.Spec.Mode == api.ModeGlobal {
+				c.SlotId = state.SlotID(svc.Id, v.Node(d.Node).Name)
+			}
+			return c, append(notes, addMounts(v, c, s.Task)...), nil
+		}
+	}
+	return nil, nil, errors.New(phrase.Text(d.Reason))
+}
+
+// taskOf returns a copy of a service's task without all that would serve, or take something from the other tasks. It
+// has no mounts yet.
+func taskOf(declared *api.TaskSpec) (t *api.TaskSpec, notes []string) {
+	t = proto.CloneOf(declared)
+	for _, s := range t.Sidecars {
+		notes = append(notes, fmt.Sprintf("sidecar %q is not started", s.Name))
+	}
+	t.Sidecars, t.Mounts, t.HostPorts, t.Health, t.Liveness, t.Log = nil, nil, nil, nil, nil, nil
+	t.Hostname = "" // Docker's DNS would resolve it
+	if r := t.Resources; r != nil {
+		r.CpusMilli, r.Memory = 0, 0
+	}
+	if reserved, _ := spec.GPUs(t); reserved > 0 {
+		t.Gpus, notes = "", append(notes, "the GPUs are left out: they are reserved for the service's tasks")
+	}
+	t.Devices = nil
+	for _, d := range declared.Devices {
+		if spec.Exclusive(&api.TaskSpec{Devices: []string{d}}) == "" {
+			t.Devices = append(t.Devices, d)
+		} else {
+			notes = append(notes, fmt.Sprintf("device %s is left out: only one task may use it", d))
+		}
+	}
+	for _, f := range slices.Concat(t.Secrets, t.Configs) {
+		f.OnChange = ""
+	}
+	return t, notes
+}
+
+// request returns the scheduler's request for a console. Of the service's placement, only the constraints apply.
+func request(v state.View, svc *api.Service, s *api.ServiceSpec, task *api.TaskSpec) schedule.Request {
+	placement := &api.Placement{Constraints: s.Placement.GetConstraints()}
+	r := schedule.Request{
+		Task: &api.Task{}, Spec: task, Stack: v.Declaring(svc, s.Task),
+		Service: &api.Service{Id: svc.Id + state.ConsoleSuffix, Spec: &api.ServiceSpec{Placement: placement}},
+		Unfit: func(node string) *api.Phrase {
+			if state.AgentSet(v.Node(node)) < since {
+				return phrase.HasOlderOrch("consoles")
+			}
+			return nil
+		},
+	}
+	for _, name := range task.Networks {
+		if v.Network(state.NetworkID(svc.Stack, name)) != nil {
+			r.Networked = true
+		} else {
+			r.External = append(r.External, name)
+		}
+	}
+	return r
+}
+
+// home is a node for a console, and the slot whose placeholders and data it gets there. Both are ids.
+type home struct{ slot, node string }
+
+// homes returns where a console may run, best first: with the service's data, beside a task that has its image, and
+// finally anywhere.
+func homes(v state.View, svc *api.Service, task *api.TaskSpec) (all []home) {
+	seen := map[string]bool{"": true}
+	add := func(slot, node string) {
+		if !seen[node] {
+			seen[node], all = true, append(all, home{slot, node})
+		}
+	}
+	slots, first := v.SlotsOf(svc.Id), state.SlotID(svc.Id, v.WakingKey(svc.Id))
+	state.SortSlots(slots)
+	for _, isDeclared := range []bool{true, false} {
+		for _, s := range slots {
+			if state.Declared(s) == isDeclared {
+				add(s.Id, s.NodeId)
+			}
+		}
+	}
+	stack := v.Declaring(svc, task)
+	for _, d := range spec.DataOf(stack, spec.FoldersOf(stack), svc.Name, task) {
+		for _, row := range v.Copies(api.VolumeID(svc.Stack, d.Name)) {
+			if !row.InTrash() {
+				add(first, row.NodeId)
+			}
+		}
+	}
+	for _, s := range slots {
+		add(s.Id, state.Latest(v.TasksIn(s.Id)).GetNodeId())
+	}
+	return append(all, home{slot: first})
+}
