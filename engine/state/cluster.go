@@ -52,6 +52,7 @@ func (w *writer) setCluster(s *api.SetCluster) error {
 		c.Generation++
 	}
 	c.Version = max(c.Version, s.Version)
+	w.markEarlierDays(old.Version, c.Version)
 	if s.LogArchiveSize != nil {
 		c.LogArchiveSize = s.LogArchiveSize
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/spec/cron"
 	"orch/engine/spec/hours"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -112,7 +111,7 @@ func timesOf(job *api.Service, now time.Time) (next func(time.Time) time.Time, e
 	if err != nil {
 		return nil, err
 	}
-	schedule, err := cron.Parse(job.Spec.Job.GetSchedule(), job.Id)
+	schedule, err := state.ScheduleOf(job)
 	if err != nil {
 		return nil, err
 	}

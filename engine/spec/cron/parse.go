@@ -188,3 +188,20 @@ func IsNumeric(text string) bool {
 	_, err := field{max: 6, last: 6}.parseList(words[4], "")
 	return err == nil
 }
+
+// WithEarlierDays returns s, which was parsed from text, with the days that engines before command set 11 gave it. For
+// them, "*/2" was no wildcard, and "1,*" was one.
+func (s Schedule) WithEarlierDays(text string) Schedule {
+	isWild := func(list string) bool {
+		items := strings.Split(list, ",")
+		return slices.Contains(items, "*") || slices.Contains(items, "*/1")
+	}
+	earlier := s
+	if words := strings.Fields(text); IsNumeric(text) {
+		earlier.either = !isWild(words[2]) && !isWild(words[4])
+	}
+	if !earlier.occurs() {
+		return s
+	}
+	return earlier
+}
