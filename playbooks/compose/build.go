@@ -51,6 +51,8 @@ func (im *importer) build(s *service) bool {
 	if err != nil {
 		im.todo(at, "orch can't build the image, as %v. Until then, run `docker compose build`, and push the image "+
 			"if there are several nodes", err)
+	}
+	if err != nil || im.holdsBack(s, at, "orch doesn't build the image, but runs the one from `docker compose build`") {
 		if !named {
 			s.args["image"] = im.imageParam(s, im.project.Name+"-"+s.name)
 		}

@@ -9,10 +9,10 @@ import (
 )
 
 // command returns the words of a command, or nil if it has none.
-func (im *importer) command(at []string, v any) node {
+func (im *importer) command(s *service, at []string, v any) node {
 	words, isList := v.([]any)
 	if !isList {
-		split, err := im.split(at, scalar(v))
+		split, err := im.split(s, at, scalar(v))
 		if err != nil {
 			im.problem(at, "%s can't be split into words: check its quotes, parentheses and backslashes, also in the "+
 				"values of its variables, or write it as a list", shown(at))
@@ -24,14 +24,17 @@ func (im *importer) command(at []string, v any) node {
 	if len(words) == 0 {
 		return nil
 	}
-	return im.words(words)
+	return im.words(s, words)
 }
 
 // words returns a command in which passwords are secrets.
-func (im *importer) words(words []any) list {
+func (im *importer) words(s *service, words []any) list {
 	all := make([]text, len(words))
 	for i, w := range words {
 		all[i] = im.concealed(scalar(w))
+	}
+	if im.earlier(s.as) != nil {
+		all = im.earlierWords(s, all)
 	}
 	return texts(all)
 }
@@ -42,7 +45,7 @@ func (im *importer) words(words []any) list {
 //
 // The parser is compose-go's (ShellCommand in types/command.go), and go.mod has the version that Compose is built with:
 // later ones read \n and \t differently.
-func (im *importer) split(at []string, line text) ([]text, error) {
+func (im *importer) split(s *service, at []string, line text) ([]text, error) {
 	line = im.concealed(line)
 	want, err := shellwords.Parse(im.filled(line, false))
 	if err != nil {
@@ -51,6 +54,13 @@ func (im *importer) split(at []string, line text) ([]text, error) {
 	isSame := func(kept, want string) bool { return im.filled(text(kept), true) == want }
 	kept, _ := shellwords.Parse(string(line)) // without the values, a quote may stay open
 	if !slices.EqualFunc(kept, want, isSame) {
+		if len(kept) > 0 && im.holdsBack(s, at, "the values of variables aren't split into words") {
+			var words []text
+			for _, w := range kept {
+				words = append(words, text(w))
+			}
+			return words, nil
+		}
 		kept, _ = shellwords.Parse(string(im.withoutParams(at, line)))
 	}
 	words := make([]text, len(want))

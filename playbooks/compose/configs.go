@@ -9,6 +9,7 @@ import (
 
 // addConfigs mounts a file or a folder of the project as configs.
 func (im *importer) addConfigs(s *service, m mounted, found *Found) {
+	m.readOnly = m.readOnly || im.holdsBack(s, m.at, m.value+" is read-only")
 	add := func(source, bundled string, target text, first File) {
 		c := fn("config", text(im.nameOf("config ", bundled))).with(source, text(bundled)).with("path", target)
 		switch {

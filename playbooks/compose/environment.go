@@ -1,12 +1,15 @@
 package compose
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // environment fills in env: the variables of env_file, and then those of environment, which win.
 func (im *importer) environment(s *service) {
 	own := im.pairs(below(s.path, "environment"), s.node["environment"])
 	parts := im.readEnvFiles(s, own)
-	if d := im.entries(s, s.site(""), own); len(d) > 0 {
+	if d := im.entries(s, s.site(""), append(s.shellEnv, own...)); len(d) > 0 {
 		parts = append(parts, d)
 	}
 	if n := len(parts); n > 1 { // a file of this service alone needs no dict of its own
@@ -39,7 +42,10 @@ func (im *importer) entries(s *service, at envSite, all []pair) (d dict) {
 			im.note(p.path, "%s has a service's name instead of its fixed address, as orch chooses addresses", p.name)
 		}
 		at.key = p.name
-		t := im.hidden(at, value, entry.at)
+		if slices.ContainsFunc(at.services, func(name string) bool { return im.earlier(name) != nil }) {
+			value = im.earlierHosts(p.name, value)
+		}
+		t := im.revealed(s, im.hidden(at, value, entry.at))
 		im.addresses(s, p.name, t, p.path)
 		if u := im.vars.only(t); u != nil && u.v.secret == nil && secretive(p.name) && u.v.has && u.value() == "" &&
 			!im.options.Deploy {
@@ -72,7 +78,7 @@ func (im *importer) fromShell(s *service, p pair) node {
 	v.usedBy(s.name)
 	if !isBuild(p.path) {
 		if t, ok := im.secretVariable(p.name, s.site(p.name).sites(), at); ok {
-			return t
+			return im.revealed(s, t)
 		}
 	}
 	isParam := !im.vars.pinned[p.name] && v.secret == nil && !swarmField.MatchString(value)

@@ -46,7 +46,7 @@ func (im *importer) health(s *service, at []string, v any) {
 		im.note(at, "a job ends, so it has no health check")
 		return
 	}
-	options = im.checkTimes(at, options)
+	options = im.checkTimes(s, at, options)
 	check.parts = append([]part{{value: test}}, options...)
 	s.args["health"] = check
 }
@@ -60,12 +60,12 @@ func (im *importer) isNone(test any) bool {
 // checkTimes completes the times of a health check. Without a timeout, Docker gives a check 30s, and orch 3s. A hanging
 // task would be noticed late if a timeout were longer than the interval, so both become the same: a check that took its
 // time in Docker must not fail here. Until a task is ready, it is checked more often anyway.
-func (im *importer) checkTimes(at []string, options []part) []part {
+func (im *importer) checkTimes(s *service, at []string, options []part) []part {
 	const enough = 10 * time.Second
 	const inDocker = 30 * time.Second // the default of both, also for 0 (moby's daemon/health.go)
 	options = slices.DeleteFunc(options, func(o part) bool {
 		d, err := time.ParseDuration(im.withDefaults(o.value))
-		return err == nil && d == 0 && (o.name == "interval" || o.name == "timeout")
+		return err == nil && d == 0 && (o.name == "interval" || o.name == "timeout") && im.earlier(s.as) == nil
 	})
 	interval, timeout, dockerInterval := enough, time.Duration(0), inDocker
 	for _, o := range options {
@@ -113,7 +113,7 @@ func (im *importer) test(s *service, at []string, v any) list {
 	case kind == "CMD-SHELL" && len(words) > 1:
 		return im.shell(s, words[1:]...)
 	case kind == "CMD" && len(words) > 1:
-		return im.words(words[1:])
+		return im.words(s, words[1:])
 	}
 	im.problem(at, `%s: test has to start with "CMD" or "CMD-SHELL"`, shown(at))
 	return nil
@@ -128,5 +128,8 @@ func (im *importer) shell(s *service, script ...any) list {
 			sh = "/bin/sh"
 		}
 	}
-	return im.words(append([]any{sh, text("-c")}, script...))
+	if (sh != "sh" || len(script) > 1) && im.holdsBack(s, s.path, "the health check runs sh without arguments") {
+		sh, script = "sh", script[:1]
+	}
+	return im.words(s, append([]any{sh, text("-c")}, script...))
 }

@@ -30,6 +30,7 @@ func (im *importer) aliases() {
 			owners[s.as] = s
 		}
 	}
+	im.claimed = claims
 	type pairing struct {
 		name string
 		of   *service
@@ -54,14 +55,19 @@ func (im *importer) aliases() {
 		case owner != nil:
 			im.todo(c.at, "the name %q resolves only to the service %s: use %s to reach %s",
 				c.name, owner.name, c.of.as, c.of.name)
-		case shared[c.name] && !whole[key]:
+		case shared[c.name] && !whole[key] && !slices.Contains(im.earlier(c.of.as).GetAliases(), c.name):
 			im.todo(c.at, "the name %q means different services for different clients, so %s doesn't get it: use %s",
 				c.name, c.of.name, c.of.as)
+		case im.holdsBackAlias(c, first[c.name] == c.of):
+			im.note(c.at, "%s only gets the name %q with the stack's next change, as an earlier version of orch "+
+				"deployed it", c.of.as, c.name)
+			continue // an alias on a network may claim it, too
 		default:
 			c.of.lists["aliases"] = append(c.of.lists["aliases"], part{value: text(c.name), at: im.place(c.at)})
 		}
 		done[key] = true
 	}
+	im.keepOrderOfAliases()
 }
 
 // claims returns the names that the definition of s gives to s, and to the services that it links to. Those of a

@@ -31,6 +31,7 @@ type importer struct {
 	services []*service // in the order of the file
 	byName   map[string]*service
 	static   map[string]*service // by their static addresses
+	claimed  []claim             // the names of all services
 	secrets  secrets
 	objects  map[string]*object // networks, volumes, configs, by kind and name
 	made     []*object          // in the order of their first use

@@ -77,9 +77,7 @@ func (im *importer) playbook() *Playbook {
 		if im.options.TTL != "" {
 			c.with("ttl", text(im.options.TTL))
 		}
-		if im.project.Run {
-			c.with("labels", dict{{key: text(projectLabel), value: text(StackName(im.project.Name))}})
-		}
+		c.with("labels", im.stackLabels())
 		body = append(body, statement{value: c, gap: true, at: im.place(nil)})
 	}
 

@@ -61,13 +61,18 @@ func isNumbered(name, base string) bool {
 func (im *importer) keepFormer(s *secret) {
 	t := &im.options.Target
 	former := t.Former(s.name, s.origin)
-	if former == "" || t.Secrets[former] {
+	isKept := im.isInEarlierUse(former) // another name would replace tasks
+	if former == "" || t.Secrets[former] && !isKept {
 		return
 	}
 	s.name, s.external = former, true
-	if s.known {
+	if s.known && !t.Secrets[former] {
+		later := ", and every later change"
+		if isKept {
+			later = ""
+		}
 		im.notes = append(im.notes, Note{Place: s.at, Text: "the value here is NOT used, as the cluster's secret " +
-			former + " has another one. To use it, and every later change, give it to `orch secret rotate " + former +
+			former + " has another one. To use it" + later + ", give it to `orch secret rotate " + former +
 			" --from -` and deploy again"})
 	}
 }

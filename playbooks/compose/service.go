@@ -24,6 +24,7 @@ type service struct {
 	needs    []string         // services that have to be declared before
 	places   map[string]Place // of the arguments
 	labels   []pair           // read last, as routes depend on the ports
+	shellEnv []pair           // variables that earlierWords has added
 	replaced bool             // a proxy that orch's routes replace
 }
 
@@ -123,7 +124,7 @@ func (im *importer) service(s *service) {
 			s.args["image"] = scalar(v)
 		case "build": // read last, by builds
 		case "command", "entrypoint":
-			s.args[key] = im.command(at, v)
+			s.args[key] = im.command(s, at, v)
 		case "environment", "env_file": // below, in the order in which they win
 		case "ports", "expose":
 			im.ports(s, at, v)
@@ -132,7 +133,9 @@ func (im *importer) service(s *service) {
 		case "volumes":
 			im.volumes(s, at, v)
 		case "volumes_from":
-			im.volumesFrom(s, at, v)
+			if !im.holdsBack(s, at, "volumes_from is left out") {
+				im.volumesFrom(s, at, v)
+			}
 		case "tmpfs":
 			im.tmpfs(s, at, v)
 		case "secrets":
@@ -155,7 +158,7 @@ func (im *importer) service(s *service) {
 		}
 		s.arrived(im.place(at))
 	}
-	if !s.job && unset(s.node["restart"]) && unset(s.node["deploy"]) {
+	if !s.job && unset(s.node["restart"]) && unset(s.node["deploy"]) && !im.holdsBackRestart(s) {
 		s.args["restart"] = fn("restart", text("on-failure")) // Compose wouldn't run it again after exit code 0
 	}
 	im.cleared(s)
@@ -237,7 +240,9 @@ func (im *importer) plain(s *service, key string, at []string, v any) {
 	case "cpus", "cpu_count", "mem_limit", "mem_reservation", "pids_limit":
 		im.resources(s, key, at, v)
 	case "cpu_quota":
-		im.cpuQuota(s, at, v)
+		if !im.holdsBack(s, at, "cpu_quota is left out") {
+			im.cpuQuota(s, at, v)
+		}
 	case "cpu_period":
 		if unset(s.node["cpu_quota"]) {
 			im.note(at, "cpu_period is left out: it has no effect without cpu_quota")

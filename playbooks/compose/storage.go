@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"orch/engine/api"
 )
 
 // volumes reads what a service mounts.
@@ -156,6 +158,11 @@ func (im *importer) hostPath(s *service, m mounted) {
 	if first, _ := utf8.DecodeRuneInString(string(m.source)); first >= firstUse && !m.known {
 		im.vars.uses[first-firstUse].v.kind = "path"
 	}
+	if was := im.storage().before[m.place]; was.GetType() == api.MountBind && im.project.Home != "" &&
+		m.value == im.project.Home+was.Source && len(im.vars.used(m.source)) > 0 &&
+		im.holdsBack(s, m.at, "HOME is empty in .env, so this mounts "+was.Source+" instead of "+m.value) {
+		m.value, m.source = was.Source, text(was.Source)
+	}
 	// A folder in the place of a socket would keep its server from starting.
 	m.create = m.create && !strings.HasSuffix(m.value, ".sock") && !strings.HasSuffix(m.value, ".socket")
 	if was := im.storage().before[m.place]; was != nil && was.Source == m.value && !was.Create {
@@ -170,7 +177,8 @@ func (im *importer) hostPath(s *service, m mounted) {
 
 func (im *importer) addBind(s *service, m mounted, source text) {
 	c := fn("bind", source, m.target).with("pin", m.pin).with("copies", m.copies)
-	if m.create && m.pin == nil { // a node that lacks a shared folder must not start with an empty one
+	// A node that lacks a shared folder must not start with an empty one.
+	if m.create && m.pin == nil && !im.holdsBack(s, m.at, m.value+" isn't created if it is missing") {
 		c.with("create", word("True"))
 	}
 	im.addMount(s, m, c)

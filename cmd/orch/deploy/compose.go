@@ -39,6 +39,17 @@ func forCluster(
 			return nil, err
 		}
 	}
+	next := r.Spec
+	if keep && len(t.Earlier) > 0 {
+		if next, _, err = evaluateKept(cmd.Context(), client, r.Result); err != nil {
+			return nil, err
+		}
+	}
+	if t.DropChanged(next) {
+		if r, err = in.EvaluateFor(cmd, path, r, t); err != nil {
+			return nil, err
+		}
+	}
 	stack, params := r.Spec, ""
 	if keep && len(r.Projects.Unset) > 0 {
 		if stack, params, err = evaluateKept(cmd.Context(), client, r.Result); err != nil {
@@ -65,6 +76,7 @@ func composeTarget(ctx context.Context, client clients.Cluster, r *language.Eval
 			if stack != r.Spec.Name && compose.IsOtherProject(t.Stack, r.Spec.Name) {
 				t.Stack = nil
 			}
+			t.FindEarlier(list.Msg.Releases)
 		} else if connect.CodeOf(err) != connect.CodeNotFound {
 			return t, err
 		}
