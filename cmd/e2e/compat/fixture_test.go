@@ -64,6 +64,10 @@ func unpack(t *testing.T, archive, dir string) {
 	require.NoError(t, err)
 	plain, err := gzip.NewReader(bytes.NewReader(packed))
 	require.NoError(t, err)
+	untar(t, plain, dir)
+}
+
+func untar(t *testing.T, plain io.Reader, dir string) {
 	for files := tar.NewReader(plain); ; {
 		h, err := files.Next()
 		if errors.Is(err, io.EOF) {

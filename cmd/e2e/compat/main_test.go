@@ -4,13 +4,17 @@
 // without an agent or a leader's loop, so they start no task and contact no address. Wherever the time matters, the
 // clock is set to when the files were written.
 //
-// Nothing vanishes from the public surface: testdata/surface lists it. Additions need no change there.
+// Unchanged files plan no change: testdata/deployed has each example and Compose golden as a release has deployed it.
+//
+// Nothing vanishes from the public surface: testdata/surface lists it, with defaults, exit codes and the columns of
+// tables. Additions need no change there, but a new table or exit code needs a command in list-behavior.sh.
 //
 // At a release, in its checkout:
 //
 //	make build
 //	cmd/e2e/compat/write-fixtures.sh COMMIT bin/orch
 //	cmd/e2e/compat/write-compose-fixture.sh COMMIT bin/orch
+//	cmd/e2e/compat/write-deployed.sh COMMIT .
 //	go test ./cmd/e2e/compat -rewrite
 package compat
 

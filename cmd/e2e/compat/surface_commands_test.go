@@ -30,24 +30,27 @@ func (s subject) output(t *testing.T, args ...string) string {
 var hidden = [][]string{{"host"}, {"ui", "serve"}}
 
 var (
-	flagLine    = regexp.MustCompile(`(?m)^ +(?:-(\w), )?--([\w-]+)( \S+)?  `)
+	flagLine    = regexp.MustCompile(`(?m)^ +(?:-(\w), )?--([\w-]+)( \S+)?  (.*(?:\n {10,}.*)*)`)
+	flagDefault = regexp.MustCompile(`\(default (".*"|\S+)\)$`)
 	commandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*) +[A-Z]`)
 	examples    = regexp.MustCompile(`Examples:\n(.+\n)*`)
 )
 
 // help returns the help of a command. For the commands of the groups, it saves starting the binary.
 func (s subject) help(t *testing.T, groups *cobra.Command, path []string) string {
-	if c, rest, err := groups.Find(path); err == nil && len(rest) == 0 && c != groups {
+	if c, rest, err := groups.Find(path); err == nil && len(rest) == 0 && c != groups && s.root == e2e.Root {
 		c.InitDefaultHelpFlag()
 		return "\n" + c.UsageString()
 	}
-	if len(path) == 0 { // --help lists only the common commands
-		return s.output(t, "help", "all")
+	if len(path) == 0 { // --help lists only the common commands, except in 5521930
+		if all, _ := e2e.Command(t, s.binary, "help", "all").Output(); strings.Contains(string(all), "\nUsage:") {
+			return string(all)
+		}
 	}
 	return s.output(t, append(slices.Clone(path), "--help")...)
 }
 
-// listCommands lists the commands and their flags, as their help shows them.
+// listCommands lists the commands and their flags with the defaults, as their help shows them.
 func listCommands(t *testing.T, s subject, out surface) {
 	groups := &cobra.Command{Use: "orch"}
 	groups.AddCommand(slices.Concat(
@@ -72,6 +75,11 @@ func listCommands(t *testing.T, s subject, out surface) {
 				long += " VALUE"
 			}
 			out.add("%s --%s", name, long)
+			value := "nothing"
+			if found := flagDefault.FindStringSubmatch(strings.Join(strings.Fields(m[4]), " ")); found != nil {
+				value = found[1]
+			}
+			out.add("%s --%s defaults to %s", name, long, value)
 			if short != "" {
 				out.add("%s -%s is --%s", name, short, long)
 			}

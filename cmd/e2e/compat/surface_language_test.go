@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.starlark.net/syntax"
+
+	"orch/cmd/e2e"
 )
 
 // listLanguage lists the builtins, the attributes of their values and of r and t, and the libraries.
@@ -52,9 +54,12 @@ func listStubs(stubs string, out surface) {
 
 // splitParameters returns the parameters in the first parentheses of a text.
 func splitParameters(text string) (all []string) {
-	_, text, _ = strings.Cut(regexp.MustCompile(`"[^"\n]*"`).ReplaceAllString(text, `""`), "(")
-	depth, start := 0, 0
+	_, text, _ = strings.Cut(text, "(")
+	depth, start, isQuoted := 0, 0, false
 	for i, c := range text {
+		if isQuoted = isQuoted != (c == '"'); isQuoted {
+			continue
+		}
 		if depth == 0 && (c == ',' || c == ')') {
 			if p := strings.TrimSpace(text[start:i]); p != "" {
 				all = append(all, p)
@@ -85,7 +90,8 @@ func listFunction(name string, parameters []string, out surface) {
 		if positional {
 			out.add("%s(%s) is at position %d", name, parameter, i+1)
 		}
-		if strings.Contains(p, "=") {
+		if _, value, has := strings.Cut(p, "="); has {
+			out.add("%s(%s) defaults to %s", name, parameter, strings.Join(strings.Fields(value), " "))
 			out.add("%s(%s) is optional", name, parameter)
 		}
 	}
@@ -100,6 +106,7 @@ func listLibraries(t *testing.T, s subject, out surface) {
 		}
 		file, err := (&syntax.FileOptions{}).Parse(path, nil, 0)
 		require.NoError(t, err)
+		lines := strings.Split(e2e.Read(t, path), "\n")
 		for _, statement := range file.Stmts {
 			def, is := statement.(*syntax.DefStmt)
 			if !is || strings.HasPrefix(def.Name.Name, "_") {
@@ -107,21 +114,19 @@ func listLibraries(t *testing.T, s subject, out surface) {
 			}
 			var parameters []string
 			for _, p := range def.Params {
-				parameters = append(parameters, parameterText(p))
+				parameters = append(parameters, sourceOf(lines, p))
 			}
 			listFunction("@orch//"+filepath.Base(path)+" "+def.Name.Name, parameters, out)
 		}
 	}
 }
 
-func parameterText(p syntax.Expr) string {
-	switch p := p.(type) {
-	case *syntax.Ident:
-		return p.Name
-	case *syntax.BinaryExpr:
-		return parameterText(p.X) + "="
-	case *syntax.UnaryExpr:
-		return p.Op.String() + parameterText(p.X)
+// sourceOf returns the text of a parameter, up to the end of its first line.
+func sourceOf(lines []string, p syntax.Expr) string {
+	start, end := p.Span()
+	line := []rune(lines[start.Line-1])
+	if end.Line == start.Line {
+		line = line[:end.Col-1]
 	}
-	return ""
+	return string(line[start.Col-1:])
 }

@@ -16,6 +16,9 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "add what is new to the lists in testdata/surface; for releases")
 
+var checkout = flag.String("checkout", "", "with -rewrite: record commands, language and behavior from the `folder` "+
+	"of an earlier release, with its bin/orch")
+
 // surface is a set of lines. Each one states a single fact, so that an addition changes no line.
 type surface map[string]bool
 
@@ -31,6 +34,7 @@ type subject struct {
 var parts = map[string]func(*testing.T, subject, surface){
 	"commands": listCommands,
 	"language": listLanguage,
+	"behavior": listBehavior,
 	"proto":    listProto,
 	"go":       listGoNames,
 	"json":     listJSON,
@@ -40,6 +44,12 @@ var parts = map[string]func(*testing.T, subject, surface){
 
 // lost has the lines that can't be kept, with the reasons.
 var lost = map[string]string{
+	"secret(mode) defaults to 0o400": "only in 5521930; the services that it deployed keep that mode",
+
+	"no cluster: orch down --yes: exits with 1":                      "only in 5521930; 0.1.0 exits with 0",
+	"running: orch volume ls -o wide: column 4 of VOLUME is RUNTIME": "only in 5521930; 0.1.0 has SIZE there",
+	"running: orch volume ls -o wide: column 5 of VOLUME is PLACE":   "only in 5521930; 0.1.0 has STATE there",
+
 	"orch test: output": "a later release has Output, and Go's decoders ignore case: they would fail on this list",
 }
 
@@ -49,11 +59,15 @@ func TestNothingVanishes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			now, path := surface{}, "testdata/surface/"+name+".txt"
-			list(t, subject{e2e.Orch(), e2e.Root}, now)
+			if *checkout == "" {
+				list(t, subject{e2e.Orch(), e2e.Root}, now)
+			} else if name == "commands" || name == "language" || name == "behavior" {
+				list(t, subject{*checkout + "/bin/orch", *checkout}, now)
+			}
 			promised := strings.Split(strings.TrimSpace(e2e.Read(t, path)), "\n")
 			require.True(t, slices.IsSorted(promised), "%s isn't sorted", path)
 			for _, line := range promised {
-				if !now[line] && lost[line] == "" {
+				if !now[line] && lost[line] == "" && *checkout == "" {
 					t.Errorf("a release had this, so it must stay: %s", line)
 				}
 				now[line] = true
