@@ -137,7 +137,9 @@ var rMethods = []method{
 	op(&Func{
 		Name: "r.adopt",
 		Doc: "Turns the tasks of a surge into regular tasks of the service.\n" +
-			"The result's .slots lists their slots, and .removed lists the old slots that they replace.",
+			"The result's .slots lists their slots, and .removed lists the old slots that they replace. " +
+			"A replicated service with local volumes keeps its slots instead: .slots get the new version, while the " +
+			"surge's tasks, in .removed, serve for them.",
 		Params:  []Param{groupParam},
 		Example: `r.adopt("canary")`,
 	}, func(p *Replay, c *call) *api.Op {

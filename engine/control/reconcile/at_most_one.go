@@ -75,11 +75,11 @@ func (s *service) awaitReturn(t *api.Task) {
 	}
 }
 
-// rival returns an irreplaceable task that keeps t from starting, or nil. It may be in another slot, as after a change
-// of the count. Only the completions of one run of a job may run side by side.
+// rival returns an irreplaceable task or a twin that keeps t from starting, or nil. It may be in another slot, as after
+// a change of the count. Only the completions of one run of a job may run side by side.
 func (s *service) rival(t *api.Task) *api.Task {
 	if !spec.AtMostOne(s.svc.Spec) {
-		return nil
+		return s.rivalTwin(t)
 	}
 	if s.rivals == nil {
 		s.rivals = []*api.Task{}

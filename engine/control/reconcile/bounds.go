@@ -137,6 +137,9 @@ func (s *service) surging(slot *api.Slot) bool {
 	if slot.Group == "" || slot.Removed || r == nil || r.Phase != api.PhaseForward {
 		return false
 	}
+	if of := s.slotOfTwin(slot); of != nil && of.Removed { // the service was scaled down
+		return false
+	}
 	its := slot.RolloutId == r.Id || strings.HasPrefix(slot.RolloutId, r.Id+"/")
 	return its && (r.Outcome == "" || state.Halted(r))
 }

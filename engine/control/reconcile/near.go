@@ -46,7 +46,7 @@ func (s *service) anchored(mine []string) {
 	pair := pairs(mine, theirs)
 	for _, key := range mine {
 		a := Anchor{}
-		if to, ok := pair[key]; ok {
+		if to, ok := pair[state.SlotNode(&api.Slot{Key: key})]; ok { // a twin has the anchor of its slot
 			a = Anchor{Slot: near + "." + to, Node: s.home(tasks[state.SlotID(other, to)])}
 		}
 		s.Near[state.SlotID(s.svc.Id, key)] = a

@@ -67,7 +67,7 @@ func (s *service) slots() {
 		s.converge(slot)
 	}
 	for _, id := range s.slotIDs {
-		if !wanted[id] {
+		if !wanted[id] && !s.standsIn(s.slot[id]) {
 			s.vacate(s.slot[id])
 		}
 	}
@@ -141,6 +141,7 @@ func (s *service) vacate(slot *api.Slot) {
 	gone := true
 	// Tasks of jobs don't serve, and a task that its node is no longer eligible for has to stop.
 	must := s.svc.Spec.Mode == api.ModeJob || s.svc.Spec.Mode == api.ModeGlobal && !s.covered(state.SlotNode(slot))
+	must = must || s.isInTheWay(slot)
 	for _, t := range s.tasks[slot.Id] {
 		if state.Live(t) {
 			gone = false

@@ -45,6 +45,9 @@ func wordsOf(op *api.Op, format func(time.Duration) string, isRollback bool) (w 
 	case api.OpAdopt:
 		w.label, w.args = " "+op.Group, strconv.Quote(op.Group)
 		w.sentence, w.note = "Keep "+groupWords(op), prefixed("Replacing ", prose.FirstFew(shorts(op.Removed)))
+		if isTakeover(op) {
+			w.sentence, w.note = "Replace "+prose.FirstFew(shorts(op.Slots)), "The "+op.Group+" tasks serve meanwhile"
+		}
 	case api.OpDrop:
 		w.label, w.args = " "+op.Group, strconv.Quote(op.Group)
 		w.sentence = "Stop the " + op.Group + " tasks"

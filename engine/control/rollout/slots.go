@@ -11,7 +11,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/volume/place"
 )
 
 // replace sets the version of slots to the target. Reconcile decides how many of them are replaced
@@ -51,7 +50,7 @@ func (s *step) grow(op *api.Op) {
 	if s.svc.Spec.GetUpdate().GetMaxSurge() == "" {
 		most, err = len(s.slots), nil
 	}
-	switch tied := s.staysWithSlots(); {
+	switch why := s.whyNotBeside(); {
 	case err != nil:
 		s.refuse(op, "max_surge "+err.Error())
 	case s.svc.Spec.AtMostOne:
@@ -59,11 +58,11 @@ func (s *step) grow(op *api.Op) {
 	case len(s.surge)-len(have)+want > most:
 		beside := len(s.surge) - len(have) + want
 		s.refuse(op, fmt.Sprintf("max_surge allows %s beside the slots, not %d", counted(most, "task"), beside))
-	case tied != "":
-		s.refuse(op, tied)
-	case spec.Exclusive(s.svc.Spec.Task) != "" && s.r.Policy.GetOrder() != api.OrderStartFirst:
-		why := spec.Exclusive(s.svc.Spec.Task)
-		s.refuse(op, fmt.Sprintf("no task may run beside another, since %s: use r.replace", why))
+	case why != "":
+		s.refuse(op, why)
+	case len(s.surge)-len(have)+want > len(s.slots) && s.usesTwins():
+		s.refuse(op, "each extra task uses the data of one replica, and the service has only "+
+			counted(len(s.slots), "replica"))
 	}
 	if op.EndedAt != nil {
 		return
@@ -75,7 +74,7 @@ func (s *step) grow(op *api.Op) {
 	keys := s.freeKeys(want - len(have))
 	if len(keys) < want-len(have) {
 		s.out.Slots = nil
-		if s.svc.Spec.Mode == api.ModeGlobal && want <= len(s.slots) {
+		if s.svc.Spec.Mode == api.ModeGlobal && want <= len(s.slots) || s.usesTwins() {
 			return // stopping tasks still have the places: the op stays open
 		}
 		s.refuse(op, fmt.Sprintf("there are only %d nodes for it, not %d", len(keys)+len(have), want))
@@ -95,22 +94,6 @@ func (s *step) grow(op *api.Op) {
 	s.end(op, true)
 }
 
-// staysWithSlots returns why the service's data allows no surge, or "". A surge has slots of its own, which can only
-// join a folder that all others use, or that its node has in the case of a global service.
-func (s *step) staysWithSlots() string {
-	for _, d := range s.view.DataOf(s.svc.Id, s.svc.Version) {
-		switch {
-		case d.Kind != api.VolumeFolder:
-			return fmt.Sprintf("the data in volume %q stays with its slot: use r.replace", d.Name)
-		case !d.Writes || s.svc.Spec.Mode == api.ModeGlobal:
-		case api.PerTask(d.Name) || len(place.NewLedger(s.view).Rows(s.svc.Stack, d)) > 1:
-			return fmt.Sprintf("the data in folder %s stays with its slot: use r.replace, "+
-				"or bind(pin = False) if it is the same on every node", d.Name)
-		}
-	}
-	return ""
-}
-
 // gone returns a copy of a slot that is marked as removed.
 func gone(slot *api.Slot) *api.Slot {
 	slot = proto.CloneOf(slot)
@@ -118,7 +101,7 @@ func gone(slot *api.Slot) *api.Slot {
 	return slot
 }
 
-// freeKeys returns the keys of up to n slots without tasks: the lowest free numbers, or, for a
+// freeKeys returns the keys of up to n slots without tasks: the lowest free numbers, twins, or, for a
 // global service, the second slot on a node.
 func (s *step) freeKeys(n int) []string {
 	taken := map[string]bool{}
@@ -126,12 +109,15 @@ func (s *step) freeKeys(n int) []string {
 		taken[slot.Key] = !slot.Removed || slices.ContainsFunc(s.view.TasksIn(slot.Id), state.Live)
 	}
 	var keys []string
-	if s.svc.Spec.Mode == api.ModeGlobal {
+	if slots, twins := s.slots, s.usesTwins(); twins || s.svc.Spec.Mode == api.ModeGlobal {
+		if twins {
+			slots = s.byFitness()
+		}
 		beside := map[string]bool{}
 		for _, slot := range s.surge {
 			beside[state.SlotNode(slot)] = true
 		}
-		for _, slot := range s.slots {
+		for _, slot := range slots {
 			other := state.OtherKey(slot.Key)
 			if !beside[state.SlotNode(slot)] && !taken[other] && len(keys) < n {
 				keys = append(keys, other)
@@ -160,6 +146,10 @@ func (s *step) adopt(op *api.Op) {
 			s.refuse(op, fmt.Sprintf("%s isn't ready%s", Short(slot.Id), because(t)))
 			return
 		}
+	}
+	if s.usesTwins() {
+		s.adoptTwins(op, group)
+		return
 	}
 	nodes := map[string]bool{}
 	for _, slot := range group {

@@ -205,6 +205,9 @@ func (s *step) next(journal []*api.Op) (*api.Op, error) {
 	if op := s.jobs(journal, s.r.Policy.GetBefore()); op != nil {
 		return op, nil
 	}
+	if op := s.awaitTakeover(journal); op != nil {
+		return op, nil
+	}
 	var op *api.Op
 	var err error
 	if s.r.From == nil {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/simulate"
 	"orch/engine/spec"
@@ -94,6 +96,10 @@ func (d *dataset) matters() bool { return len(d.writes) > 0 && !d.optional }
 
 // Started implements simulate.Witness.
 func (o *Oracle) Started(t *api.Task, uses []simulate.Use) {
+	if slot, isTwin := state.TwinOf(t.SlotId); isTwin { // it must have the data of its slot
+		t = proto.CloneOf(t)
+		t.SlotId = slot
+	}
 	for _, u := range uses {
 		if o.readsHost[t.Id+u.ID] = o.isOfHost(t, u); o.readsHost[t.Id+u.ID] {
 			continue
@@ -255,7 +261,10 @@ func (o *Oracle) isDeclared(slot string) bool {
 }
 
 // isOfNode reports whether a slot is of a global service.
-func isOfNode(slot string) bool { return slot[len(slot)-1] > '9' }
+func isOfNode(slot string) bool {
+	slot = strings.TrimSuffix(slot, "+")
+	return slot[len(slot)-1] > '9'
+}
 
 // checkOthers checks a starting task against those that run: a slot has one writer, and services that share data have
 // the same copy.
@@ -266,9 +275,12 @@ func (o *Oracle) checkOthers(t *api.Task, u simulate.Use) {
 	})
 	for id, uses := range o.world.Mounted() {
 		slot, _, _ := strings.Cut(id, "#")
+		isSurge := o.world.State.View().Slot(slot).GetGroup() != ""
+		slot, _ = state.TwinOf(slot)
 		for _, other := range uses {
 			switch {
 			case id == t.Id || other.ID != u.ID || o.history(other.Copy).givenUp || IsTemporary(u.ID):
+			case isSurge && other.Shared && other.Copy == u.Copy: // the release in progress lets both versions write
 			case (slot == t.SlotId || isNew && other.Copy == u.Copy && o.isRemoved(id)) &&
 				!u.ReadOnly && !other.ReadOnly && !(u.Shared && other.Copy == u.Copy):
 				o.failf("%s starts to write to %s, while %s writes to %s", t.Id, where(u.Copy), id, where(other.Copy))

@@ -37,7 +37,7 @@ var (
 )
 
 func newTrial(t failer, w *simulate.World) *trial {
-	w.Strategy, w.JobsEnd = simtest.Rolling{}, true
+	w.Strategy, w.JobsEnd = byPolicy{}, true
 	r := &trial{World: w, t: t, oracle: simtest.NewOracle(w)}
 	w.Committed = r.committed
 	for _, host := range hosts {

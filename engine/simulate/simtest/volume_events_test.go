@@ -48,6 +48,9 @@ func (c *chance) drawService(name string) *api.ServiceSpec {
 	default:
 		s.Replicas = int32(mode)
 	}
+	if strategy := pick(c, "strategy", "", "", "canary", "blue_green"); strategy != "" && s.Mode != api.ModeJob {
+		s.Update.Strategy, s.Update.ParamsJson = "@orch//rollout.star:"+strategy, `{"bake": "15s"}`
+	}
 	c.drawMounts(s)
 	return s
 }
@@ -57,7 +60,7 @@ func (c *chance) drawMounts(s *api.ServiceSpec) {
 	for i := range pick(c, "mounts", 1, 1, 2, 0) {
 		m := &api.Mount{
 			Type: api.MountVolume, Source: pick(c, "source", sources...), Target: fmt.Sprint("/m", i),
-			ReadOnly: pick(c, "read-only", false, false, false, true),
+			ReadOnly: pick(c, "read-only", false, false, false, true), Shared: s.Update.GetStrategy() != "",
 		}
 		if strings.HasPrefix(m.Source, "/") {
 			m.Type = api.MountBind
@@ -96,7 +99,7 @@ func (c *chance) deploy(s *api.StackSpec) {
 		if svc.Update.Order = api.OrderStartFirst; spec.Exclusive(svc.Task) != "" { // as playbooks decide
 			svc.Update.Order = api.OrderStopFirst
 		}
-		lines = append(lines, line)
+		lines = append(lines, strings.TrimSpace(line+" "+svc.Update.Strategy))
 	}
 	c.tell("apply %s", strings.Join(lines, "; "))
 	if _, err := c.Apply(s, "run"); err != nil {

@@ -123,8 +123,9 @@ func (l *Ledger) isLoose(h *Home, row *api.Volume, version string, shared bool) 
 	}
 	others := false
 	for _, slot := range row.Slots {
+		isTied := shared || slot == state.OtherKey(h.user)
 		for _, t := range l.view.TasksIn(slot) {
-			others = others || shared && t.NodeId == row.NodeId && slot != h.slot && state.Wanted(t)
+			others = others || isTied && t.NodeId == row.NodeId && slot != h.user && state.Wanted(t)
 		}
 	}
 	_, faults := l.view.FailuresByNode(h.svc.Id, version)
@@ -132,7 +133,7 @@ func (l *Ledger) isLoose(h *Home, row *api.Volume, version string, shared bool) 
 		return faults[row.NodeId] > 0 && !others
 	}
 	n := l.view.Node(row.NodeId)
-	return !others || l.isStuckOn(h.slot, row.NodeId) || n.GetStatus() != api.NodeUp || n.Availability == api.NodeDrain
+	return !others || l.isStuckOn(h.user, row.NodeId) || n.GetStatus() != api.NodeUp || n.Availability == api.NodeDrain
 }
 
 // isStuckOn reports whether a node's host has kept the newest placed task of a slot from starting. Earlier faults don't

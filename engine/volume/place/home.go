@@ -7,6 +7,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
@@ -24,6 +25,7 @@ type Home struct {
 
 	svc       *api.Service
 	slot, key string
+	user      string  // id of the task's own slot: slot, or its twin
 	groups    *Groups // nil if the rows of its own decide
 	needs     []*need
 }
@@ -47,18 +49,19 @@ func (l *Ledger) Home(svc *api.Service, t *api.Task) *Home {
 	if len(data) == 0 {
 		return nil
 	}
-	h := &Home{svc: svc, slot: t.SlotId, key: strings.TrimPrefix(t.SlotId, svc.Id+".")}
+	id, _ := state.TwinOf(t.SlotId)
+	h := &Home{svc: svc, slot: id, user: t.SlotId, key: strings.TrimPrefix(id, svc.Id+".")}
 	for _, d := range data {
 		d.Name = nameFor(d, h.key)
 		h.needs = append(h.needs, &need{Data: d})
 	}
-	slot := l.view.Slot(t.SlotId)
+	slot := l.view.Slot(id)
 	if !l.stays(h, slot.GetNodeId()) {
 		h.groups = l.groupsOf(svc.Stack, l.releaseOf(svc, t.Version))
 		l.find(h, t.Version, slot.GetGroup() != "")
 	}
 	if h.Wait == nil {
-		h.Wait = l.obstacle(h)
+		h.Wait = cmp.Or(l.obstacle(h), l.awaitTwin(h))
 	}
 	return h
 }
@@ -277,7 +280,7 @@ func (l *Ledger) follow(h *Home, groups *Groups, version string) {
 
 // Everywhere returns the home of a global service's task on a node, or nil if it has no data.
 func (l *Ledger) Everywhere(svc *api.Service, t *api.Task, node *api.Node) *Home {
-	h := &Home{Node: node.GetId(), svc: svc, slot: t.SlotId, key: node.GetName()}
+	h := &Home{Node: node.GetId(), svc: svc, slot: t.SlotId, user: t.SlotId, key: node.GetName()}
 	for _, d := range l.view.DataOf(svc.Id, t.Version) {
 		d.Name = nameFor(d, h.key)
 		h.needs = append(h.needs, &need{Data: d})

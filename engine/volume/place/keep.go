@@ -33,6 +33,7 @@ func (l *Ledger) Keep(svc *api.Service) {
 			seen[d.Name] = true
 			for _, row := range l.Rows(svc.Stack, d) {
 				l.describe(row, d, svc)
+				l.dropTwins(row)
 			}
 		}
 	}

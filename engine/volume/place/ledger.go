@@ -24,6 +24,7 @@ type Ledger struct {
 	taken    map[string]bool          // keys of changed that are in an entry
 	claimed  map[string]string        // by key of an unused row, the service of the Home that has chosen it
 	beside   map[string]*api.Volume   // by id of shared data without a row, the row whose node gets it
+	choosing map[string]string        // by slot, whether it or its twin chooses a node for its data
 	groups   map[*api.StackSpec]*Groups
 	surveys  map[surveyKey]*survey
 }
@@ -42,7 +43,7 @@ func NewLedger(v state.View) *Ledger {
 		view: v, recorded: v.Cluster().GetVolumesRecorded(), derived: map[string][]*api.Volume{},
 		copies: map[string]*copies{}, changed: map[string]*api.Volume{}, deleted: map[string]bool{},
 		taken: map[string]bool{}, claimed: map[string]string{}, groups: map[*api.StackSpec]*Groups{},
-		surveys: map[surveyKey]*survey{}, beside: map[string]*api.Volume{},
+		surveys: map[surveyKey]*survey{}, beside: map[string]*api.Volume{}, choosing: map[string]string{},
 	}
 }
 

@@ -56,9 +56,10 @@ func (l *Ledger) Record(h *Home, node string) (p Placed) {
 			row = l.create(id, n.Data, h.svc, node, l.freeGeneration(id, n.Data, h.svc, node))
 		}
 		p.Found = p.Found || n.unused
-		if !lists(row, h.slot) {
+		if !lists(row, h.slot) || !lists(row, h.user) {
 			row = l.edit(row)
 			addSlot(row, h.slot)
+			addSlot(row, h.user)
 			l.succeed(h, n, row)
 			l.describe(row, n.Data, h.svc)
 		}
@@ -138,6 +139,9 @@ func (l *Ledger) leave(h *Home, n *need, left, to *api.Volume) {
 				addSlot(to, slot)
 			}
 		}
+	}
+	if twin := state.OtherKey(h.slot); lists(left, twin) {
+		addSlot(to, twin)
 	}
 	left.Slots = slices.DeleteFunc(left.Slots, func(slot string) bool { return lists(to, slot) })
 	if len(left.Slots) == 0 && !left.Exists {

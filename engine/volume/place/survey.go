@@ -94,8 +94,9 @@ func declares(svc *api.ServiceSpec, key string) bool {
 	return err == nil && n <= Slots(svc)
 }
 
+// isNumber reports whether a key belongs to a numbered slot or its twin.
 func isNumber(key string) bool {
-	_, err := strconv.Atoi(key)
+	_, err := strconv.Atoi(state.SlotNode(&api.Slot{Key: key}))
 	return err == nil
 }
 

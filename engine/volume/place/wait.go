@@ -18,7 +18,7 @@ func (l *Ledger) obstacle(h *Home) *api.Phrase {
 	rows, joins := []*api.Volume{h.Row}, false
 	for _, n := range h.needs {
 		row := rowOn(n.firm, h.Node)
-		if joins = joins || !lists(row, h.slot); row == nil {
+		if joins = joins || !lists(row, h.user); row == nil {
 			continue
 		}
 		if why := l.problem(row); why != nil {

@@ -1,0 +1,56 @@
+package reconcile
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// The slot of a twin (see state.TwinOf) is read from the view, as it may be quiet.
+
+// slotOfTwin returns the slot whose twin a slot is, or nil.
+func (s *service) slotOfTwin(twin *api.Slot) *api.Slot {
+	if id, isTwin := state.TwinOf(twin.GetId()); isTwin && s.svc.Spec.Mode == api.ModeReplicated {
+		return s.view.Slot(id)
+	}
+	return nil
+}
+
+// standsIn reports whether a slot, which may be nil, is an adopted twin that keeps serving until its slot does. That
+// also holds if the slot has got another version since, as in a rollback.
+func (s *service) standsIn(twin *api.Slot) bool {
+	slot := s.slotOfTwin(twin)
+	if !state.Declared(slot) || twin.Order != api.OrderStartFirst || s.isInTheWay(twin) {
+		return false
+	}
+	hasTakenOver := func(t *api.Task) bool { return belongs(t, slot) && s.inRotation(t) }
+	return slices.ContainsFunc(s.view.TasksIn(twin.Id), s.serving) &&
+		!slices.ContainsFunc(s.view.TasksIn(slot.Id), hasTakenOver)
+}
+
+// isInTheWay reports whether a slot, which may be nil, is a removed twin that must stop using its data: an operation or
+// its slot's version needs that to itself.
+func (s *service) isInTheWay(twin *api.Slot) bool {
+	slot := s.slotOfTwin(twin)
+	if slot == nil || !twin.Removed {
+		return false
+	}
+	return s.svc.Spec.AtMostOne || slices.ContainsFunc(s.view.TasksIn(twin.Id), func(t *api.Task) bool {
+		isExclusive := t.Version != slot.Version && spec.Exclusive(s.view.Version(s.svc.Id, slot.Version).GetTask()) != ""
+		return state.Live(t) && (isExclusive || s.view.Halting(t) != nil || s.view.Mismatch(t) != "")
+	})
+}
+
+// rivalTwin returns a task in the twin of t's slot that has to end before t starts, or nil.
+func (s *service) rivalTwin(t *api.Task) *api.Task {
+	if twin := s.slot[state.OtherKey(t.SlotId)]; s.isInTheWay(twin) {
+		for _, o := range s.tasks[twin.Id] {
+			if state.Live(o) && o.NodeId != "" {
+				return o
+			}
+		}
+	}
+	return nil
+}
