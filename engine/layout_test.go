@@ -107,7 +107,7 @@ var may = map[string][]string{
 	"engine/volume": {"engine/api", "engine/spec", "engine/state", "engine/volume/place", "internal/spelling"},
 	"engine/volume/operation": {
 		"engine/api", "engine/spec", "engine/state", "engine/schedule", "internal/spelling",
-		"engine/volume/place",
+		"engine/volume/place", "engine/volume",
 	},
 	"engine/volume/place": {"engine/api", "engine/api/volumeorders", "engine/spec", "engine/state"},
 

@@ -3361,6 +3361,7 @@ type VolumeStatus struct {
 	Condition     string `protobuf:"bytes,10,opt,name=condition,proto3" json:"condition,omitempty"`
 	Unpinned      bool   `protobuf:"varint,11,opt,name=unpinned,proto3" json:"unpinned,omitempty"` // its stack declares it as the same on every node, so it never has to move
 	Asleep        bool   `protobuf:"varint,12,opt,name=asleep,proto3" json:"asleep,omitempty"`     // one of its slots belongs to a sleeping service
+	Unused        bool   `protobuf:"varint,13,opt,name=unused,proto3" json:"unused,omitempty"`     // no service or job uses it, or would at its next start; `condition` may still be ok
 	Note          string `protobuf:"bytes,14,opt,name=note,proto3" json:"note,omitempty"`          // a warning that its stack hasn't chosen between one copy and a copy for each node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3476,6 +3477,13 @@ func (x *VolumeStatus) GetUnpinned() bool {
 func (x *VolumeStatus) GetAsleep() bool {
 	if x != nil {
 		return x.Asleep
+	}
+	return false
+}
+
+func (x *VolumeStatus) GetUnused() bool {
+	if x != nil {
+		return x.Unused
 	}
 	return false
 }
@@ -11578,7 +11586,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06silent\x18\x02 \x03(\v2(.orch.v1.ListVolumesResponse.SilentEntryR\x06silent\x1a9\n" +
 	"\vSilentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd5\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xed\x02\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -11592,7 +11600,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\tcondition\x18\n" +
 	" \x01(\tR\tcondition\x12\x1a\n" +
 	"\bunpinned\x18\v \x01(\bR\bunpinned\x12\x16\n" +
-	"\x06asleep\x18\f \x01(\bR\x06asleep\x12\x12\n" +
+	"\x06asleep\x18\f \x01(\bR\x06asleep\x12\x16\n" +
+	"\x06unused\x18\r \x01(\bR\x06unused\x12\x12\n" +
 	"\x04note\x18\x0e \x01(\tR\x04noteB\a\n" +
 	"\x05_size\"A\n" +
 	"\x13RemoveVolumeRequest\x12\x16\n" +

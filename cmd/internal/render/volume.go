@@ -33,12 +33,26 @@ func RequireVolumeRows(ctx context.Context, client clients.Cluster, what string)
 	return err
 }
 
+// VolumeUnused is shown instead of api.VolumeOK for a copy that nothing uses.
+const VolumeUnused = "unused"
+
+// VolumeCondition returns the condition of a volume as people see it.
+func VolumeCondition(v *api.VolumeStatus) string {
+	if v.Unused && v.Condition == api.VolumeOK {
+		return VolumeUnused
+	}
+	return v.Condition
+}
+
 // VolumeState returns the state of a volume in a word, and the reason for it.
 func VolumeState(v *api.VolumeStatus) (state, why string) {
 	op := v.Row.GetOperation()
 	switch resolves := v.Row.Busy() && volumeop.Of(op).Restores; {
 	case v.Problem != "" && !resolves:
 		return v.Condition, strings.TrimSuffix(v.Problem+"; "+v.Advice, "; ")
+	case VolumeCondition(v) == VolumeUnused:
+		return VolumeUnused, fmt.Sprintf("no service uses this copy; `orch volume rm %s --node %s` removes it",
+			v.Id, v.Node)
 	case !v.Row.Busy():
 		return v.Condition, ""
 	}

@@ -15,6 +15,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/doctor"
 	"orch/cmd/internal/load"
+	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/chart"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
@@ -175,7 +176,7 @@ func nodeVolumeTable(v *listedVolumes, isFull bool, address string) *tree.Elemen
 	for _, volume := range shown {
 		rows = append(rows, row{fmt.Sprint(volume.Id, ":", volume.Row.GetNumber()), []cell{
 			{Text: volume.Id, Address: pathOf("volume", volume.Id)},
-			{State: badgeOf(volume.Condition), Note: volume.Problem},
+			{State: badgeOf(render.VolumeCondition(volume)), Note: volume.Problem},
 			{Text: cmp.Or(someIDs(volume.Slots), "nothing")},
 		}})
 	}

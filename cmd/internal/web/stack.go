@@ -159,7 +159,7 @@ func stackVolumes(stack string, listed listedVolumes) *tree.Element {
 	r := listed.response
 	var rows []row
 	for i, v := range r.Volumes {
-		state := cell{State: badgeOf(v.Condition), Note: v.Problem}
+		state := cell{State: badgeOf(render.VolumeCondition(v)), Note: v.Problem}
 		if _, isSilent := r.Silent[v.Node]; isSilent && state.State.Tone == good {
 			state = cell{State: badge{"unknown", warn}, Note: "its node is not responding"}
 		}

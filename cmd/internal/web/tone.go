@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"orch/cmd/internal/render"
 	"orch/engine/api"
 )
 
@@ -48,7 +49,7 @@ func toneOf(state string) tone {
 		api.VolumeMismatched, api.VolumeSplit, api.VolumeUnreachable, api.VolumeStranded, "lost":
 		return bad
 	case api.ServiceStopped, api.ServiceStopping, api.ServiceIdle, api.ServiceScheduled, api.OutcomeSuperseded,
-		api.OutcomeCancelled, api.BackupOff, api.VolumeInTrash, api.ServiceAsleep:
+		api.OutcomeCancelled, api.BackupOff, api.VolumeInTrash, api.ServiceAsleep, render.VolumeUnused:
 		return idle
 	default:
 		return busy

@@ -46,6 +46,7 @@ Tasks with volumes on the node stay there by default. --volumes moves the node's
 volumes and their tasks to other nodes, one after the other, as
 ` + "`orch volume move`" + ` does. If it is interrupted, run it again to continue. Without
 it, orch names the volumes that hold up the drain, and --wait fails at once.
+A copy that nothing uses doesn't hold it up, and stays if it can't be moved.
 
 A sleeping service counts like a task: if it can't move, it holds up the drain
 and still wakes on the node.`,

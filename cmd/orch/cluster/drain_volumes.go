@@ -49,6 +49,8 @@ func reportVolumesLeft(cmd *cobra.Command, client clients.Cluster, n *api.Node, 
 		list += "\n  " + render.SizedVolumes(v)
 		if drain.IsHeldUpBy(v, tasks.Msg.Tasks) {
 			heldUp, list = true, list+", used by "+strings.Join(v.Slots, ", ")
+		} else if v.Unused {
+			list += ", unused"
 		}
 	}
 	list += fmt.Sprintf("\n`orch node drain %s --volumes` moves the volumes and their tasks to other nodes.", n.Name)
@@ -62,7 +64,7 @@ func reportVolumesLeft(cmd *cobra.Command, client clients.Cluster, n *api.Node, 
 }
 
 // moveVolumesOff moves the volumes of a node to others, one group after the other. A group that fails doesn't stop the
-// next ones.
+// next ones. A copy that nothing uses moves if it can, and otherwise stays without failing the drain.
 func moveVolumesOff(cmd *cobra.Command, client clients.Cluster, n *api.Node, maxStop cli.MaxStop) error {
 	ctx := cmd.Context()
 	tried := map[string]bool{} // by id
@@ -77,8 +79,7 @@ func moveVolumesOff(cmd *cobra.Command, client clients.Cluster, n *api.Node, max
 			i = slices.IndexFunc(all, func(v *api.VolumeStatus) bool { return !tried[v.Id] })
 		}
 		if i < 0 {
-			return cli.Exit(1, fmt.Sprintf("orch: node %s still has %s %s: %s tries again",
-				n.Name, cli.Plural(len(all), "volume"), render.SizedVolumes(all...), again))
+			return reportUnmoved(cmd, n, all, again)
 		}
 		request := &api.MoveVolumeRequest{Volume: all[i].Id, From: n.Id, MaxStop: maxStop.Duration}
 		err = moveGroup(cmd, client, request, tried)
@@ -94,6 +95,25 @@ func moveVolumesOff(cmd *cobra.Command, client clients.Cluster, n *api.Node, max
 			fmt.Fprintln(cmd.ErrOrStderr(), "orch: "+clients.Explain(err))
 		}
 	}
+}
+
+// reportUnmoved names the volumes that could not be moved off a node. It returns an error if any of them is in use.
+func reportUnmoved(cmd *cobra.Command, n *api.Node, all []*api.VolumeStatus, again string) error {
+	var used []*api.VolumeStatus
+	for _, v := range all {
+		if !v.Unused {
+			used = append(used, v)
+		} else if err := cli.Report(cmd, nil, "An unused copy of %s remains on %s. Before you remove the node, "+
+			"save it with `orch volume export` if you need it, and run `orch volume rm %s --node %[2]s`.",
+			render.SizedVolumes(v), n.Name, v.Id); err != nil {
+			return err
+		}
+	}
+	if len(used) == 0 {
+		return nil
+	}
+	return cli.Exit(1, fmt.Sprintf("orch: node %s still has %s %s: %s tries again",
+		n.Name, cli.Plural(len(used), "volume"), render.SizedVolumes(used...), again))
 }
 
 // moveGroup moves a volume with all that is tied to it, and adds their ids to tried.

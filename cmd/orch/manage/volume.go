@@ -56,6 +56,7 @@ func volumeLs() *cobra.Command {
 		Long: `List each copy of a volume with its node, its size and its state. If tasks can't
 use a volume, WHY says what is wrong and which command resolves it. A host
 folder that tasks write to is listed by its stack and path: shop//srv/data.
+A copy is "unused" if no service or job uses it, or would at its next start.
 
 --trash lists removed and replaced copies instead, with the reason and the time
 until which ` + "`orch volume undelete`" + ` can restore them. The snapshots that

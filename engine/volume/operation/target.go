@@ -14,6 +14,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume"
 )
 
 // maxListed is for how many nodes a refusal gives the reason.
@@ -88,6 +89,9 @@ func checkTarget(v state.View, g group, n *api.Node) error {
 func checkPlace(v state.View, row *api.Volume, n *api.Node) error {
 	for _, other := range current(v, row.Id) {
 		switch {
+		case other.NodeId == n.Id && other.Kind == api.VolumeManaged && volume.IsUnused(v, other):
+			return fmt.Errorf("node %q has its own copy of %q, which a move never replaces (nothing uses it: "+
+				"`orch volume rm %[2]s --node %[1]s` puts it into the trash)", n.Name, row.Id)
 		case other.NodeId == n.Id:
 			return fmt.Errorf("node %q has its own copy of %q, which a move never replaces", n.Name, row.Id)
 		case other.Busy() && other.Operation.Target == n.Id:

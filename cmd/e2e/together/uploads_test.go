@@ -1,0 +1,67 @@
+package together
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// succeed runs lines of a script that the cluster must accept, and returns the output of the last one.
+func (c *cluster) succeed(lines ...string) (output string) {
+	for _, line := range lines {
+		var err error
+		if output, err = c.run(line); err != nil {
+			c.failf("%s: %s", line, output)
+		}
+	}
+	return output
+}
+
+// nodeOf returns the name of the node that has the data of a slot.
+func (c *cluster) nodeOf(slot string) string {
+	v := c.State.View()
+	return v.Node(v.Slot(slot).GetNodeId()).GetName()
+}
+
+func TestAnUnusedCopyDoesNotBlockADrain(t *testing.T) {
+	c := play(t, func(c *cluster) {
+		c.succeed("deploy shop media", "orch service scale shop/web=3", "wait 2m", "orch service scale shop/web=2")
+		node := c.nodeOf("shop/web.3")
+		assert.Regexp(t, `(?m)^shop/media +`+node+` .* unused `, c.succeed("orch volume ls"))
+		assert.Regexp(t, `"condition":\s+"ok",[^{}]*"unused":\s+true`, c.succeed("orch volume ls -o json"))
+		assert.Contains(t, c.succeed("orch node drain "+node+" --wait"), ", unused")
+		assert.Contains(t, c.succeed("orch node drain "+node+" --volumes --wait"), "remains on "+node)
+		_, err := c.run("orch node rm " + node)
+		assert.ErrorContains(t, err, "holds data")
+
+		// A copy that is in use only gets its place once an operator has given it up.
+		c.succeed("orch node activate " + node)
+		drain := "orch node drain " + c.nodeOf("shop/web.1") + " --volumes --wait"
+		output, err := c.run(drain)
+		if advice := regexp.MustCompile("orch volume rm [^`]*").FindString(output); assert.NotEmpty(t, advice, output) {
+			assert.Error(t, err)
+			c.succeed(advice, drain)
+			assert.Equal(t, node, c.nodeOf("shop/web.1"))
+		}
+	})
+	require.NoError(t, c.fault)
+}
+
+func TestAServiceWithoutTasksStillUsesItsCopies(t *testing.T) {
+	for name, lines := range map[string][]string{
+		"asleep":      {"deploy shop media sleeps", "load", "wait 7h"},
+		"stopped":     {"deploy shop media", "orch stack stop shop"},
+		"scaled to 0": {"deploy shop media", "orch service scale shop/web=0"},
+		"scheduled":   {"deploy shop db report", "orch service rm shop/web", "orch service rm shop/db"},
+	} {
+		c := play(t, func(c *cluster) {
+			c.succeed(lines...)
+			assert.Empty(t, c.Mounted(), name)
+			assert.NotContains(t, c.succeed("orch volume ls"), "unused", name)
+			assert.Contains(t, c.succeed("orch stack rm shop", "orch volume ls"), "unused", name)
+		})
+		require.NoError(t, c.fault, name)
+	}
+}
