@@ -11,5 +11,8 @@ trap 'rm -rf "$root"' EXIT
 chmod 755 "$root"
 install -D -m 755 "$3/miniflux.app" "$root/usr/bin/miniflux"
 cp -L --parents /usr/share/zoneinfo/UTC "$root"
+install -m 755 "$(command -v busybox)" "$root/usr/bin/busybox"
+ldd "$root/usr/bin/busybox" | grep -o '/[^ ]*' | xargs -r cp -L --parents -t "$root"
+for applet in ls touch; do ln -s busybox "$root/usr/bin/$applet"; done
 tar -C "$root" -c . | docker import -c 'ENV PATH=/usr/bin LISTEN_ADDR=0.0.0.0:8080' -c 'USER 65534' \
 	-c 'CMD ["/usr/bin/miniflux"]' - "$1"
