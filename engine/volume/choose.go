@@ -238,9 +238,10 @@ func (e *edit) stayingSlots(rival, chosen *api.Volume) (staying []string) {
 		own = servicesOf(v, rival) // other services have their own copies, too
 	}
 	for _, id := range rival.Slots {
-		slot := v.Slot(id)
+		owner, _ := state.TwinOf(id) // a twin goes where its slot does
+		slot := v.Slot(owner)
 		isReplica := ownCopies && state.Declared(slot) && slices.Contains(own, slot.ServiceId)
-		if !slices.Contains(chosen.Slots, id) && (isReplica || isGlobal(v, id)) {
+		if !slices.Contains(chosen.Slots, owner) && (isReplica || isGlobal(v, id)) {
 			staying = append(staying, id)
 		}
 	}

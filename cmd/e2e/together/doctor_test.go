@@ -168,7 +168,7 @@ func (c *cluster) advice(id, text string) (lines []string) {
 // goodVersion returns the line that deploys a stack with a working image, and nothing that may keep it from starting.
 func (c *cluster) goodVersion(stack string) string {
 	kept := slices.DeleteFunc(slices.Clone(c.playbooks[stack]), func(f string) bool {
-		return strings.Contains(f, "=") ||
+		return strings.Contains(f, "=") && !strings.HasPrefix(f, "copies=") ||
 			slices.Contains([]string{"key", "canary", "needs-shop", "large", "near", "ssd", "--no-start"}, f)
 	})
 	return "deploy " + stack + " " + strings.Join(kept, " ")

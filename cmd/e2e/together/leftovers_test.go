@@ -59,6 +59,7 @@ func (c *cluster) checkNothingIsLeft() {
 	}
 	for _, stack := range slices.Sorted(maps.Keys(c.kept)) {
 		try("orch backup rm %s/data --all", stack)
+		try("orch backup rm %s/uploads --all", stack)
 		try("orch secret rm %s/password", stack)
 	}
 	try("wait 2400h")

@@ -25,11 +25,31 @@ func (c *cluster) nodeOf(slot string) string {
 	return v.Node(v.Slot(slot).GetNodeId()).GetName()
 }
 
+func TestACanaryUsesAnExistingCopy(t *testing.T) {
+	for choice, copies := range map[string]int{"one": 1, "per_node": 2} {
+		c := play(t, func(c *cluster) {
+			deploy := "deploy shop uploads shared canary copies=" + choice
+			c.succeed(deploy, "wait 2m")
+			for _, end := range []string{"abort", "promote"} {
+				c.succeed(deploy+" tag="+end, "wait 2m")
+				assert.Len(t, c.Mounted(), 3)
+				assert.Equal(t, c.nodeOf("shop/web.1"), c.nodeOf("shop/web.1+"))
+				c.succeed("orch rollout "+end+" shop/web", "wait 2m")
+				assert.Len(t, c.Mounted(), 2)
+			}
+			assert.Equal(t, "app:promote", c.State.View().Service("shop/web").StableSpec.GetTask().GetImage())
+			assert.NotContains(t, c.succeed("orch stack rollback shop", "wait 2m", "orch volume ls"), "unused")
+			assert.Len(t, c.State.View().Volumes(), copies)
+		})
+		require.NoError(t, c.fault, choice)
+	}
+}
+
 func TestAnUnusedCopyDoesNotBlockADrain(t *testing.T) {
 	c := play(t, func(c *cluster) {
-		c.succeed("deploy shop media", "orch service scale shop/web=3", "wait 2m", "orch service scale shop/web=2")
+		c.succeed("deploy shop uploads", "orch service scale shop/web=3", "wait 2m", "orch service scale shop/web=2")
 		node := c.nodeOf("shop/web.3")
-		assert.Regexp(t, `(?m)^shop/media +`+node+` .* unused `, c.succeed("orch volume ls"))
+		assert.Regexp(t, `(?m)^shop/uploads +`+node+` .* unused `, c.succeed("orch volume ls"))
 		assert.Regexp(t, `"condition":\s+"ok",[^{}]*"unused":\s+true`, c.succeed("orch volume ls -o json"))
 		assert.Contains(t, c.succeed("orch node drain "+node+" --wait"), ", unused")
 		assert.Contains(t, c.succeed("orch node drain "+node+" --volumes --wait"), "remains on "+node)
@@ -51,9 +71,9 @@ func TestAnUnusedCopyDoesNotBlockADrain(t *testing.T) {
 
 func TestAServiceWithoutTasksStillUsesItsCopies(t *testing.T) {
 	for name, lines := range map[string][]string{
-		"asleep":      {"deploy shop media sleeps", "load", "wait 7h"},
-		"stopped":     {"deploy shop media", "orch stack stop shop"},
-		"scaled to 0": {"deploy shop media", "orch service scale shop/web=0"},
+		"asleep":      {"deploy shop db db-sleeps sleeps", "wait 7h"},
+		"stopped":     {"deploy shop uploads", "orch stack stop shop"},
+		"scaled to 0": {"deploy shop uploads", "orch service scale shop/web=0"},
 		"scheduled":   {"deploy shop db report", "orch service rm shop/web", "orch service rm shop/db"},
 	} {
 		c := play(t, func(c *cluster) {

@@ -133,7 +133,7 @@ func (s *service) onProbation(slot *api.Slot) bool {
 
 // stopFirst reports whether others stop before their successor starts: as the rollout that set the
 // slot's version asked, or, where they have that version already and only leave their node, as the
-// service's update policy says. No strategy overrides at_most_one. A twin that stands in has the room for a second task.
+// service's update policy says. No strategy overrides at_most_one. A twin that stands in leaves no room to overlap.
 func (s *service) stopFirst(slot *api.Slot, others []*api.Task) bool {
 	order := slot.Order
 	if order == "" || !slices.ContainsFunc(others, func(t *api.Task) bool { return t.Version != slot.Version }) {

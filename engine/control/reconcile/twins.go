@@ -37,8 +37,9 @@ func (s *service) isInTheWay(twin *api.Slot) bool {
 	if slot == nil || !twin.Removed {
 		return false
 	}
+	next := s.view.Version(s.svc.Id, slot.Version).GetTask()
 	return s.svc.Spec.AtMostOne || slices.ContainsFunc(s.view.TasksIn(twin.Id), func(t *api.Task) bool {
-		isExclusive := t.Version != slot.Version && spec.Exclusive(s.view.Version(s.svc.Id, slot.Version).GetTask()) != ""
+		isExclusive := t.Version != slot.Version && spec.Exclusive(next) != ""
 		return state.Live(t) && (isExclusive || s.view.Halting(t) != nil || s.view.Mismatch(t) != "")
 	})
 }

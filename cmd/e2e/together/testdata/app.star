@@ -14,6 +14,12 @@ def _value(key, default = None):
 image = _on("registry", "127.0.0.1:5000/", "") + "app:" + _value("tag", "1")
 size = resources(memory = _on("large", "2Gi", "64Mi"), memory_limit = "2Gi")
 data = volume("data", backup = _on("backup", backup("off", every = "6h")))
+uploads = volume(
+    "uploads",
+    shared = "shared" in features,
+    copies = _value("copies"),
+    backup = _on("backup", backup("off", every = "6h")),
+)
 shared = [network("backbone", shared = True)] if name == "shop" else []
 needs_shop = "needs-shop" in features and name != "shop"
 
@@ -48,6 +54,7 @@ web = service(
     routes = [route(_value("host", name) + ".test", tls = "off", take_over = _value("take-over"))],
     depends_on = _on("db", [ready(db)], []) + ([ready(external("shop/db"))] if needs_shop else []),
     networks = [network("default")] + ([network("shop/backbone", external = True)] if needs_shop else []),
+    mounts = _on("uploads", [mount(uploads, "/uploads")], []),
     near = _on("db", _on("near", db)),
     update = rollout(
         before = _on("migrate", [migrate], []),
