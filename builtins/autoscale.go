@@ -32,7 +32,7 @@ var autoscaleFunc = &Func{
 		"Pass it to service() as replicas. A policy is a function that returns the count. @orch//scaling.star has " +
 		"by_requests, by_cpu, by_queue and by_clock; `orch doc NAME` describes each of them, and `orch doc s` " +
 		"explains how to write your own. Without requests or policy, the service only sleeps and wakes. That is " +
-		"all that a service with a local volume or at_most_one can do.",
+		"all that a service with at_most_one can do, or one with a local volume that does not set copies.",
 	Returns: "autoscale",
 	Params: []Param{
 		{Name: "min", Kind: countKind, Default: "1",

@@ -99,7 +99,6 @@ func (s *Server) setPin(ctx context.Context, m *api.SetScale, out *api.ApplyResp
 	did := "unpin " + old.GetName()
 	if pins {
 		did = fmt.Sprintf("pin %s at %d", old.GetName(), m.Change.To)
-		out.Warnings = append(out.Warnings, draft.PinWarnings(s.Store.View(), m.ServiceId, m.Change.To)...)
 	}
 	audit.Describe(ctx, &api.AuditEntry{Did: did, About: "stack " + out.Stack})
 	m.Change.ReasonPhrase = phrase.ScaleBy(ca.From(ctx).ID)

@@ -92,13 +92,15 @@ func (v *validator) autoscale(s *api.ServiceSpec) {
 		if v.folders == nil {
 			v.folders = FoldersOf(v.spec)
 		}
-		if data := DataOf(v.spec, v.folders, s.Name, s.Task); len(data) > 0 {
+		if data := slices.DeleteFunc(DataOf(v.spec, v.folders, s.Name, s.Task), v.hasCopies); len(data) > 0 {
 			kind := "volume"
 			if data[0].Kind == api.VolumeFolder {
 				kind = "folder"
 			}
 			refuse("its %s %q stays on one node, so it may only sleep: write autoscale(min = 0, max = 1), or set "+
-				"pin = False if its tasks don't need the same data", kind, data[0].Name)
+				"pin = False if its tasks don't need the same data; to scale it, set "+
+				`copies = "one" to run all tasks on one node with the same files, or copies = "per_node" for `+
+				"separate copies", kind, data[0].Name)
 		}
 	}
 }

@@ -21,6 +21,18 @@ func SetFolderCopies(svc *api.ServiceSpec, m *api.Mount, copies string) {
 	svc.FolderCopies[m.Target] = copies
 }
 
+// hasCopies reports whether the stack has chosen the copies of some data.
+func (v *validator) hasCopies(d Data) bool {
+	for _, svc := range v.spec.Services {
+		for _, m := range svc.Task.GetMounts() {
+			if CopiesOf(v.spec, svc, m) != "" && SourceOf(v.spec, svc.Name, m) == d.Name {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // copies checks the choices between one copy and a copy for each node.
 func (v *validator) copies() {
 	chosen := map[string]string{} // by source

@@ -117,10 +117,6 @@ func scaleStack(
 		r.Changes = slices.DeleteFunc(r.Changes, func(c *api.Change) bool { return before[c.Name] != nil })
 		r.Changed, pins.Release = len(r.Changes) > 0, r.Release
 		progress.Release(r)
-	} else {
-		for _, warning := range r.Warnings {
-			fmt.Fprintln(out, warning)
-		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		switch id := spec.ServiceID(r.Stack, name); {

@@ -3,10 +3,7 @@ package draft
 import (
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/volume/place"
 	"orch/internal/prose"
@@ -32,21 +29,6 @@ func CopyNotes(v state.View, stack string) map[string]string {
 	return notes
 }
 
-// PinWarnings returns the warnings that scaling a service would cause, for one whose count is pinned without a release.
-func PinWarnings(v state.View, service string, count int32) []string {
-	stack, name := spec.SplitServiceID(service)
-	now := running(v, stack)
-	next := proto.CloneOf(now)
-	svc := spec.Find(next.GetServices(), name)
-	if svc == nil {
-		return nil
-	}
-	svc.Autoscale, svc.Replicas = nil, count
-	c := &dataCheck{view: v, stack: next, groups: place.GroupsIn(v, next), before: place.GroupsIn(v, now)}
-	c.undecided(false)
-	return c.warnings
-}
-
 // severalCopies refuses to tie a group to one node with copies = "one" while its data has several copies, and reports
 // whether it has. Unused and empty copies count, too, because the slots that they list would return to them.
 func (c *dataCheck) severalCopies(g *place.Group, tie string) (found bool) {
@@ -54,7 +36,6 @@ func (c *dataCheck) severalCopies(g *place.Group, tie string) (found bool) {
 	if !slices.ContainsFunc(g.Shared, isOne) {
 		return false
 	}
-	isNew := slices.ContainsFunc(g.Shared, func(name string) bool { return isOne(name) && !c.before.IsShared(name) })
 	seen, home := map[string]bool{}, ""
 	for _, m := range g.Members {
 		for _, d := range c.groups.Data(m) {
@@ -76,11 +57,18 @@ func (c *dataCheck) severalCopies(g *place.Group, tie string) (found bool) {
 			slices.Sort(nodes)
 			keep := c.bestCopy(g, rows, home)
 			found, home = true, keep.NodeId
-			c.report(!isNew, m.Service.Origin, "%s, but the nodes %s each have a copy of %s: %s",
+			c.report(!c.choosesOne(g), m.Service.Origin, "%s, but the nodes %s each have a copy of %s: %s",
 				tie, prose.List(nodes), place.Described(d.Name), place.MergeAdvice(keep))
 		}
 	}
 	return found
+}
+
+// choosesOne reports whether the release adds copies = "one" to the data of a group.
+func (c *dataCheck) choosesOne(g *place.Group) bool {
+	return slices.ContainsFunc(g.Shared, func(name string) bool {
+		return c.groups.Copies(name) == api.CopiesOne && c.before.Copies(name) != api.CopiesOne
+	})
 }
 
 func (c *dataCheck) listsMember(row *api.Volume, g *place.Group) bool {

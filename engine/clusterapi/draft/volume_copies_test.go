@@ -14,6 +14,7 @@ import (
 	"orch/engine/simulate"
 	"orch/engine/state"
 	"orch/engine/volume"
+	"orch/engine/volume/place"
 )
 
 // withCopies returns the stack "app" with a choice for all of its volumes and folders. The services are as in stackOf.
@@ -106,6 +107,8 @@ func TestCopiesOfADeployedStack(t *testing.T) {
 	require.Empty(t, runChecked(t, w, withCopies("per_node", "web x2 data")))
 	require.Equal(t, before, w.Really(), "stating the layout has restarted a task")
 	require.Contains(t, runChecked(t, w, withCopies("", "web data")), "unreachable")
+	rows := []*api.Volume{{Id: "app/data", Exists: true, Empty: true}, {Id: "app/data", Exists: true}}
+	require.Len(t, place.GroupsOf(withCopies("", "web data")).Warnings(rows), 1, "the remaining copy is empty")
 
 	w = clusterOf(t, withCopies("", "web data"))
 	before = w.Really()
@@ -192,6 +195,8 @@ func TestCopiesThatCantBecomeOne(t *testing.T) {
 			w := clusterOf(t, withCopies("per_node", services...), withCopies("", services...))
 			v := w.State.View()
 			require.Len(t, v.Copies("app/data"), 2)
+			_, err := check(w, withCopies("one", services...))
+			require.ErrorContains(t, err, `copies = "per_node"`)
 			for _, row := range v.Copies("app/data") {
 				require.NotContains(t, volume.Diagnose(v, row).Advice, "orch volume adopt")
 				request := &api.VolumeRequest{Volume: row.Id, Node: row.NodeName}

@@ -37,7 +37,7 @@ func (c *dataCheck) together(g *place.Group) {
 	}
 	if why != "" {
 		was := ""
-		if old != nil {
+		if old != nil && !c.choosesOne(g) {
 			_, was = c.misfit(old)
 		}
 		c.report(was != "", origin, "%s, but %s, or give each a volume of its own; "+perNodeAdvice+"; "+

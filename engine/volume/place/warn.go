@@ -27,7 +27,7 @@ func (w Warning) String() string { return "warning: " + w.Text }
 func (g *Groups) Warnings(rows []*api.Volume) (all []Warning) {
 	holders := map[string][]string{} // names of nodes, by the name of the data
 	for _, row := range rows {
-		if !row.InTrash() && !row.Unowned && HoldsData(row) {
+		if !row.InTrash() && !row.Unowned && row.Exists { // one that was empty may have files by now
 			holders[row.Name()] = append(holders[row.Name()], row.NodeName)
 		}
 	}
@@ -43,7 +43,7 @@ func (g *Groups) Warnings(rows []*api.Volume) (all []Warning) {
 	return all
 }
 
-// surprise returns what an operator may not expect of some data, or "". holders are the nodes with files in it.
+// surprise returns what an operator may not expect of some data, or "". holders are the nodes with a copy.
 func (g *Groups) surprise(name string, holders []string) string {
 	var services []string
 	var svc *api.ServiceSpec
@@ -58,7 +58,7 @@ func (g *Groups) surprise(name string, holders []string) string {
 		return fmt.Sprintf("%s can't all run on one node, "+separate, prose.List(services), Described(name))
 	case Slots(svc) == 0:
 	case len(holders) > Slots(svc):
-		return fmt.Sprintf("the nodes %s each have a copy of %s, but %s, so the files in some copies are unreachable",
+		return fmt.Sprintf("the nodes %s each have a copy of %s, but %s, so some copies are unreachable",
 			prose.List(slices.Sorted(slices.Values(holders))), Described(name), counted(svc))
 	case g.mostNodes(name) > 1:
 		return fmt.Sprintf("%s, "+separate, counted(svc), Described(name))
