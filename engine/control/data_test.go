@@ -72,6 +72,9 @@ func TestGroupsStayTogether(t *testing.T) {
 				services = append(services, mounting(fmt.Sprint("s", i), 2, data...))
 			}
 			current, stack = w, stackWith(services...)
+			for _, vol := range stack.Volumes {
+				vol.Copies = rapid.SampledFrom([]string{"", "", api.CopiesOne, api.CopiesPerNode}).Draw(t, "copies")
+			}
 			nodes(t, w, 3)
 		}
 		together(t, w.State.View(), stack)

@@ -285,7 +285,7 @@ func (o *Oracle) checkOthers(t *api.Task, u simulate.Use) {
 				!u.ReadOnly && !other.ReadOnly && !(u.Shared && other.Copy == u.Copy):
 				o.failf("%s starts to write to %s, while %s writes to %s", t.Id, where(u.Copy), id, where(other.Copy))
 			case other.Copy == u.Copy:
-			case isNew && len(other.Copy.Writes) > 0 && o.share(t, o.world.State.View().Task(id)):
+			case isNew && len(other.Copy.Writes) > 0 && o.share(t, o.world.State.View().Task(id), u.ID):
 				o.failf("%s starts with %s, while %s has %s", t.Id, where(u.Copy), id, where(other.Copy))
 			}
 		}
@@ -306,7 +306,7 @@ func (o *Oracle) CheckTogether() {
 			for _, u := range uses {
 				i := slices.IndexFunc(others, func(other simulate.Use) bool { return other.ID == u.ID })
 				if i >= 0 && len(u.Copy.Writes) == 0 && len(others[i].Copy.Writes) > 0 && !o.readsHost[id+u.ID] &&
-					o.share(v.Task(id), v.Task(otherID)) {
+					o.share(v.Task(id), v.Task(otherID), u.ID) {
 					o.failf("%s runs with %s, while %s has %s", id, where(u.Copy), otherID, where(others[i].Copy))
 				}
 			}
@@ -314,15 +314,18 @@ func (o *Oracle) CheckTogether() {
 	}
 }
 
-// share reports whether two tasks are of different services, which the newest release has as they run.
-func (o *Oracle) share(a, b *api.Task) bool {
+// share reports whether two tasks need the same copy of a volume, and the newest release has them as they run.
+func (o *Oracle) share(a, b *api.Task, id string) bool {
 	v := o.world.State.View()
 	isNewest := func(t *api.Task) bool {
 		svc := v.Service(t.GetServiceId())
 		return svc != nil && state.Wanted(t) && !isOfNode(t.SlotId) && state.Declared(v.Slot(t.SlotId)) &&
 			t.Version == simulate.VersionOf(v.Release(svc.Stack, v.Stack(svc.Stack).GetRelease()).GetSpec(), svc.Name)
 	}
-	return !o.unplanned && isNewest(a) && isNewest(b) && a.ServiceId != b.ServiceId
+	stack, name, _ := strings.Cut(id, "/")
+	copies := spec.DeclaredVolume(v.Release(stack, v.Stack(stack).GetRelease()).GetSpec(), name).GetCopies()
+	return !o.unplanned && isNewest(a) && isNewest(b) &&
+		(copies == api.CopiesOne || copies == "" && a.ServiceId != b.ServiceId)
 }
 
 // Wrote implements simulate.Witness.

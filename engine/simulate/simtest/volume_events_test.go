@@ -26,6 +26,7 @@ type chance struct {
 	draws    *rapid.T
 	playbook *api.StackSpec // that was accepted last
 	backups  string         // the consistency of the backups of all volumes; empty: they have none
+	copies   string         // of the volume "data"; it never changes, since only a plan refuses to join copies
 }
 
 func pick[T any](c *chance, label string, of ...T) T {
@@ -91,6 +92,9 @@ func (c *chance) deploy(s *api.StackSpec) {
 			}
 			if m.Type == api.MountVolume && spec.DeclaredVolume(s, m.Source) == nil {
 				v := &api.VolumeSpec{Name: m.Source, Backup: rareBackup(svc.Name, c.backups)}
+				if v.Name == "data" && c.copies != "" {
+					v.Copies, line = c.copies, line+":"+c.copies
+				}
 				if s.Volumes = append(s.Volumes, v); simtest.IsTemporary(volumeID(v.Name)) {
 					v.OnRemove = api.OnRemoveDelete
 				}
@@ -260,6 +264,9 @@ func begin(t *rapid.T, w *simulate.World, unowned bool) *chance {
 		c.tell("disk-put c orch_app_data")
 		c.oracle.Found(volumeID("data"), c.PutCopy("c", "orch_app_data", "operator"))
 		c.run(0, 0)
+	}
+	if c.run(0, 0); c.State.View().Cluster().GetVolumesRecorded() {
+		c.copies = pick(c, "copies", "", "", api.CopiesOne, api.CopiesPerNode)
 	}
 	for c.playbook == nil {
 		c.deploy(c.drawPlaybook())
