@@ -1,6 +1,7 @@
 package clusterapi_test
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -38,10 +39,21 @@ func withSecret(command string, mode uint32) *api.StackSpec {
 func TestTheFormerModeOfSecrets(t *testing.T) {
 	scaled := withSecret("a", 0)
 	scaled.Services[0].Replicas = 2
+	moved, job := withSecret("a", 0), withSecret("b", 0)
+	moved.Services[0].Task.Secrets[0].Path = "/pw"
+	job.Services[0].Mode, job.Services[0].Job = api.ModeJob, &api.JobPolicy{OnDemand: true, Completions: 1}
+	withAnother := func(mode uint32) *api.StackSpec { // the new file comes first
+		s := withSecret("a", mode)
+		task := s.Services[0].Task
+		s.Secrets = append(s.Secrets, &api.SecretSpec{Name: "key", Generate: 8})
+		task.Secrets = append(task.Secrets, &api.FileRef{Name: "key", Path: "/key", Mode: 0o444, DefaultMode: true})
+		return s
+	}
 	for _, c := range []struct {
 		name           string
 		first          uint32         // the mode in the playbook that was deployed before the upgrade
 		next           *api.StackSpec // nil: the same playbook
+		stored         uint32         // 0: 0400
 		stopped        bool
 		want           uint32
 		replaced, note bool
@@ -49,15 +61,20 @@ func TestTheFormerModeOfSecrets(t *testing.T) {
 		{name: "unchanged", want: 0o400, note: true},
 		{name: "unchanged, with a mode", first: 0o400, want: 0o400},
 		{name: "scaled", next: scaled, want: 0o400, note: true},
-		{name: "updated", next: withSecret("b", 0), want: 0o444, replaced: true},
+		{name: "updated", next: withSecret("b", 0), want: 0o400, replaced: true, note: true},
+		{name: "moved", next: moved, want: 0o400, replaced: true, note: true},
+		{name: "a job", next: job, want: 0o400, replaced: true, note: true},
+		{name: "a file is added", next: withAnother(0), want: 0o400, replaced: true, note: true},
+		{name: "a file is added beside a mode", first: 0o400, next: withAnother(0o400), want: 0o444, replaced: true},
+		{name: "deployed with 0444", stored: 0o444, next: withAnother(0), want: 0o444, replaced: true},
 		{name: "updated, with a mode", first: 0o400, next: withSecret("b", 0o400), want: 0o400, replaced: true},
 		{name: "0444 is added", next: withSecret("a", 0o444), want: 0o444, replaced: true},
 		{name: "0400 is added", next: withSecret("a", 0o400), want: 0o400},
 		{name: "0400 is removed", first: 0o400, next: withSecret("a", 0), want: 0o444, replaced: true},
-		{name: "stopped", stopped: true, want: 0o444, replaced: true},
+		{name: "stopped", stopped: true, want: 0o400, note: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d, all := newDesk(t), bundles{"first": withSecret("a", 0o400), "next": c.next}
+			d, all := newDesk(t), bundles{"first": withSecret("a", cmp.Or(c.stored, 0o400)), "next": c.next}
 			d.Evaluator, d.Key = all, seal.NewKey()
 			run := func(hash string) *api.ApplyResponse {
 				t.Helper()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -18,47 +19,56 @@ import (
 // formerSecretMode is the mode that earlier versions of orch gave to a secret without one.
 const formerSecretMode = 0o400
 
-// keepSecretModes keeps the change of the default mode of secrets from replacing tasks. The mode is part of a version,
-// so a service that runs with the former default keeps it until something else gives it a new version. old is what the
-// stack runs, or nil.
+// keepSecretModes gives the secrets without a mode the default that their service was deployed with, as its program may
+// refuse a key that others can read. old is what the stack runs, or nil.
 func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
 	if applyPlannedModes(d) {
 		return
 	}
-	st := v.Stack(d.Release.Stack)
+	declared := map[string]*api.TaskSpec{}
+	for _, svc := range d.Release.Spec.Services {
+		declared[svc.Name] = svc.Task
+	}
 	// A stored mode doesn't show whether it was a default, so the playbook of the running release has to.
-	before := sync.OnceValue(func() *api.StackSpec {
-		r := current(v, st)
+	before := sync.OnceValue(func() map[string]*api.TaskSpec {
+		r := current(v, v.Stack(d.Release.Stack))
 		if r.BundleHash == d.Release.BundleHash && r.ParamsJson == d.Release.ParamsJson {
-			return nil
+			return declared
 		}
 		stack, _, err := b.Evaluator.Evaluate(ctx, v.Bundle(r.BundleHash), r.ParamsJson)
 		if err != nil {
-			return nil // the mode is kept, and the warning says how to change it
+			return declared // the mode is kept, and the note says how to change it
 		}
-		return stack
+		tasks := maps.Clone(declared)
+		for _, svc := range stack.GetServices() {
+			tasks[svc.Name] = svc.Task
+		}
+		return tasks
 	})
 	var kept []string
 	for _, svc := range d.Release.Spec.Services {
 		if !slices.ContainsFunc(svc.Task.Secrets, (*api.FileRef).GetDefaultMode) {
 			continue
 		}
-		declared, running := svc.Task, taskOf(old, svc.Name)
-		svc.Task = withDefaultMode(declared, 0)
-		// A stopped service has no tasks to replace, but a new version would run a job again.
-		if running == nil || st.Stopped && svc.Mode != api.ModeJob {
-			continue
-		}
-		former := withDefaultMode(declared, formerSecretMode)
-		if spec.Version(former) == spec.Version(running) && !dropsMode(taskOf(before(), svc.Name), declared) {
-			svc.Task, kept = former, append(kept, svc.Name)
+		running := taskOf(old, svc.Name)
+		hasFormerDefault := slices.ContainsFunc(running.GetSecrets(), func(f *api.FileRef) bool {
+			if f.Mode != formerSecretMode {
+				return false
+			}
+			return cmp.Or(sameFile(before()[svc.Name], f), sameFile(declared[svc.Name], f)).GetDefaultMode()
+		})
+		svc.Task = withDefaultMode(svc.Task, 0)
+		for i, f := range declared[svc.Name].Secrets {
+			if was := sameFile(running, f); hasFormerDefault && f.DefaultMode && was.GetMode() != f.Mode {
+				svc.Task.Secrets[i].Mode, kept = formerSecretMode, append(kept, svc.Name)
+			}
 		}
 	}
 	if len(kept) > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf(
-			"note: the secret files of %s keep the earlier default mode, 0o400, until the service is next updated. "+
-				"Set mode = 0o444 to make them readable for all users in its tasks now, or mode = 0o400 to keep them "+
-				"private.", prose.First(maxNamed, kept)))
+			"note: the secret files of %s keep the earlier default mode, 0o400. Set mode = 0o444 to make them "+
+				"readable for all users in a task, or mode = 0o400 to keep them private in a new stack, too.",
+			prose.First(maxNamed, slices.Compact(kept))))
 	}
 }
 
@@ -93,13 +103,18 @@ func withDefaultMode(t *api.TaskSpec, mode uint32) *api.TaskSpec {
 	return t
 }
 
-// dropsMode reports whether a secret that has an explicit mode in one evaluated task has none in the next.
-func dropsMode(before, next *api.TaskSpec) bool {
-	return slices.ContainsFunc(before.GetSecrets(), func(was *api.FileRef) bool {
-		return !was.DefaultMode && slices.ContainsFunc(next.Secrets, func(is *api.FileRef) bool {
-			return is.DefaultMode && is.Path == was.Path
-		})
-	})
+// sameFile returns the secret file of a task with the path of f, or else with its name, or nil.
+func sameFile(t *api.TaskSpec, f *api.FileRef) (found *api.FileRef) {
+	for _, other := range t.GetSecrets() {
+		switch {
+		case other.ValueOnly:
+		case other.Path == f.Path:
+			return other
+		case other.Name == f.Name:
+			found = other
+		}
+	}
+	return found
 }
 
 // taskOf returns the task of a stack's service, or nil.
