@@ -34,7 +34,8 @@ var secretFunc = &Func{
 			Doc: "Generate a random value with this many letters and digits. It is generated only once, so changing " +
 				"the number keeps the value. `orch secret rotate` creates a new one."},
 		{Name: "external", Kind: boolKind, Default: "False",
-			Doc: "Use a secret that was created with `orch secret create`."},
+			Doc: "Use a secret that was created with `orch secret create`: the stack's own value, STACK/NAME, or " +
+				"else the cluster's."},
 		{Name: "from_env", Kind: textKind, Default: "None",
 			Doc: "`orch deploy` reads the value from this environment variable. A new value is rolled out like any " +
 				"other change. If the variable isn't set, the secret keeps its value."},

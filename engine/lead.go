@@ -102,7 +102,7 @@ func (e *Engine) loops() []loop.Loop {
 		loop.Steps("the secrets' loop", rotate.Planner{Key: e.key}.Next, &api.SecretRotation{}, &api.Release{}),
 		loop.Steps("the CI logins' loop", cilogin.Next, &api.Operator{}, &api.CiToken{}),
 		loop.Steps("the upgrade to grants", grants.Upgrade{Key: e.key}.Next, &api.Cluster{}),
-		loop.Steps("the expiry of stacks", ifBelieved(release.Expire, nil), &api.Stack{}),
+		loop.Steps("the expiry of stacks", ifBelieved(release.Expire, nil), &api.Stack{}, &api.SecretValue{}),
 		loop.Steps("the snapshots' loop", volumesnapshot.Next, &api.Rollout{}, &api.Release{}, &api.Volume{},
 			&api.BackupRun{}, &api.Task{}, &api.Service{}, &api.Node{}, &api.Stack{}),
 		loop.Steps("the images' loop", ifBelieved(keep.Next, nil),

@@ -7149,7 +7149,7 @@ func (x *Event) GetSource() *Source {
 
 type PutSecretRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // stack/name for a stack's own value
 	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	Replace       bool                   `protobuf:"varint,3,opt,name=replace,proto3" json:"replace,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -7210,6 +7210,7 @@ func (x *PutSecretRequest) GetReplace() bool {
 type PutSecretResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Note          string                 `protobuf:"bytes,2,opt,name=note,proto3" json:"note,omitempty"` // for the operator: when the value applies
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7247,6 +7248,13 @@ func (*PutSecretResponse) Descriptor() ([]byte, []int) {
 func (x *PutSecretResponse) GetDigest() string {
 	if x != nil {
 		return x.Digest
+	}
+	return ""
+}
+
+func (x *PutSecretResponse) GetNote() string {
+	if x != nil {
+		return x.Note
 	}
 	return ""
 }
@@ -7421,7 +7429,8 @@ func (x *GetRecipientResponse) GetRecipient() string {
 
 type RemoveSecretRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`    // stack/name for a stack's own value
+	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"` // the stack may be using its own value, and keeps it until its playbook is deployed again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7463,8 +7472,16 @@ func (x *RemoveSecretRequest) GetName() string {
 	return ""
 }
 
+func (x *RemoveSecretRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
 type RemoveSecretResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Note          string                 `protobuf:"bytes,1,opt,name=note,proto3" json:"note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7497,6 +7514,13 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
 	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+}
+
+func (x *RemoveSecretResponse) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
 }
 
 type RotateSecretRequest struct {
@@ -11884,19 +11908,22 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x10PutSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
-	"\areplace\x18\x03 \x01(\bR\areplace\"+\n" +
+	"\areplace\x18\x03 \x01(\bR\areplace\"?\n" +
 	"\x11PutSecretResponse\x12\x16\n" +
-	"\x06digest\x18\x01 \x01(\tR\x06digest\"\x14\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x12\n" +
+	"\x04note\x18\x02 \x01(\tR\x04note\"\x14\n" +
 	"\x12ListSecretsRequest\"E\n" +
 	"\x13ListSecretsResponse\x12.\n" +
 	"\asecrets\x18\x01 \x03(\v2\x14.orch.v1.SecretValueR\asecrets\"+\n" +
 	"\x13GetRecipientRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"4\n" +
 	"\x14GetRecipientResponse\x12\x1c\n" +
-	"\trecipient\x18\x01 \x01(\tR\trecipient\")\n" +
+	"\trecipient\x18\x01 \x01(\tR\trecipient\"?\n" +
 	"\x13RemoveSecretRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x16\n" +
-	"\x14RemoveSecretResponse\"\x87\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"*\n" +
+	"\x14RemoveSecretResponse\x12\x12\n" +
+	"\x04note\x18\x01 \x01(\tR\x04note\"\x87\x01\n" +
 	"\x13RotateSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x16\n" +

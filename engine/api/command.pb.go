@@ -2719,6 +2719,8 @@ func (x *ReleaseChange) GetReasonPhrase() *Phrase {
 type RemoveSecret struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`     // a stack's own value of an external secret may be in use
+	Expired       bool                   `protobuf:"varint,3,opt,name=expired,proto3" json:"expired,omitempty"` // it is refused unless SecretValue.expires_at has passed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2758,6 +2760,20 @@ func (x *RemoveSecret) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *RemoveSecret) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *RemoveSecret) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
 }
 
 // StartRun starts a run of a job for an operator. It is refused while another run is in progress, unless the job lets
@@ -3857,9 +3873,11 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x05phase\x18\x04 \x01(\tR\x05phase\x12\x18\n" +
 	"\aoutcome\x18\x05 \x01(\tR\aoutcome\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12:\n" +
-	"\rreason_phrase\x18\a \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x1e\n" +
+	"\rreason_phrase\x18\a \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"Z\n" +
 	"\fRemoveSecret\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"S\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\x05force\x18\x02 \x01(\bB\x04\x88\xb5\x18\fR\x05force\x12\x1e\n" +
+	"\aexpired\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\aexpired\"S\n" +
 	"\bStartRun\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x0e\n" +

@@ -3416,6 +3416,7 @@ type SecretSpec struct {
 	External      bool                   `protobuf:"varint,3,opt,name=external,proto3" json:"external,omitempty"` // created with `orch secret create`
 	Digest        string                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`      // set by the engine
 	Source        *SecretSource          `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`      // unset: generated, or created with `orch secret create`
+	Own           bool                   `protobuf:"varint,6,opt,name=own,proto3" json:"own,omitempty"`           // set by the engine: an external secret has the stack's own value, not the cluster's
 	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3484,6 +3485,13 @@ func (x *SecretSpec) GetSource() *SecretSource {
 		return x.Source
 	}
 	return nil
+}
+
+func (x *SecretSpec) GetOwn() bool {
+	if x != nil {
+		return x.Own
+	}
+	return false
 }
 
 func (x *SecretSpec) GetOrigin() string {
@@ -4453,7 +4461,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05daily\x18\x02 \x01(\rB\x04\x88\xb5\x18\vR\x05daily\x12\x1c\n" +
 	"\x06weekly\x18\x03 \x01(\rB\x04\x88\xb5\x18\vR\x06weekly\x12\x1e\n" +
 	"\amonthly\x18\x04 \x01(\rB\x04\x88\xb5\x18\vR\amonthly\x12\x1c\n" +
-	"\x06yearly\x18\x05 \x01(\rB\x04\x88\xb5\x18\vR\x06yearly\"\xc1\x01\n" +
+	"\x06yearly\x18\x05 \x01(\rB\x04\x88\xb5\x18\vR\x06yearly\"\xd9\x01\n" +
 	"\n" +
 	"SecretSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
@@ -4461,6 +4469,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\bexternal\x18\x03 \x01(\bR\bexternal\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\tR\x06digest\x127\n" +
 	"\x06source\x18\x05 \x01(\v2\x15.orch.v1.SecretSourceB\b\x88\xb5\x18\a\x90\xb5\x18\x01R\x06source\x12\x16\n" +
+	"\x03own\x18\x06 \x01(\bB\x04\x88\xb5\x18\fR\x03own\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x8e\x01\n" +
 	"\fSecretSource\x12\x10\n" +
 	"\x03env\x18\x01 \x01(\tR\x03env\x12\x12\n" +

@@ -4685,7 +4685,12 @@ type SecretValue struct {
 	RetiredAt  *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"` // when another value became current
 	Services   []string               `protobuf:"bytes,12,rep,name=services,proto3" json:"services,omitempty"`                    // not stored: ids of the services that use it
 	// It was generated, and its stack had volumes: as long as it is current, it stays until the last of them is gone.
-	OpensVolumes  bool `protobuf:"varint,13,opt,name=opens_volumes,json=opensVolumes,proto3" json:"opens_volumes,omitempty"`
+	OpensVolumes bool `protobuf:"varint,13,opt,name=opens_volumes,json=opensVolumes,proto3" json:"opens_volumes,omitempty"`
+	// An operator has created it as the stack's own value of an external secret. Later values inherit this.
+	External      bool                   `protobuf:"varint,14,opt,name=external,proto3" json:"external,omitempty"`
+	ConfinedTo    string                 `protobuf:"bytes,15,opt,name=confined_to,json=confinedTo,proto3" json:"confined_to,omitempty"` // the holder of the operator who set such a value, if it is limited to stacks
+	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`    // when such a value goes, unless its preview is deployed
+	Note          string                 `protobuf:"bytes,17,opt,name=note,proto3" json:"note,omitempty"`                               // not stored: why the stack that it is meant for doesn't use it, and what to do
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4809,6 +4814,34 @@ func (x *SecretValue) GetOpensVolumes() bool {
 		return x.OpensVolumes
 	}
 	return false
+}
+
+func (x *SecretValue) GetExternal() bool {
+	if x != nil {
+		return x.External
+	}
+	return false
+}
+
+func (x *SecretValue) GetConfinedTo() string {
+	if x != nil {
+		return x.ConfinedTo
+	}
+	return ""
+}
+
+func (x *SecretValue) GetExpiresAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return nil
+}
+
+func (x *SecretValue) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
 }
 
 // SecretRotation is the newest rotation of a secret of the cluster, through the stacks that use it. After its start,
@@ -6694,7 +6727,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x02ok\x18\x02 \x01(\bR\x02ok\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1f\n" +
 	"\x05value\x18\x04 \x01(\x01B\x04\x88\xb5\x18\vH\x00R\x05value\x88\x01\x01B\b\n" +
-	"\x06_value\"\xd3\x03\n" +
+	"\x06_value\"\xf7\x04\n" +
 	"\vSecretValue\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x16\n" +
@@ -6712,7 +6745,13 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\n" +
 	"retired_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x05\x90\xb5\x18\x01R\tretiredAt\x12$\n" +
 	"\bservices\x18\f \x03(\tB\b\x88\xb5\x18\x05\x90\xb5\x18\x01R\bservices\x12)\n" +
-	"\ropens_volumes\x18\r \x01(\bB\x04\x88\xb5\x18\vR\fopensVolumes\"\xb7\x03\n" +
+	"\ropens_volumes\x18\r \x01(\bB\x04\x88\xb5\x18\vR\fopensVolumes\x12 \n" +
+	"\bexternal\x18\x0e \x01(\bB\x04\x88\xb5\x18\fR\bexternal\x12%\n" +
+	"\vconfined_to\x18\x0f \x01(\tB\x04\x88\xb5\x18\fR\n" +
+	"confinedTo\x12?\n" +
+	"\n" +
+	"expires_at\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\texpiresAt\x12\x18\n" +
+	"\x04note\x18\x11 \x01(\tB\x04\x88\xb5\x18\fR\x04note\"\xb7\x03\n" +
 	"\x0eSecretRotation\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x1c\n" +
 	"\x06number\x18\x02 \x01(\x04B\x04\x88\xb5\x18\vR\x06number\x12$\n" +
@@ -7094,35 +7133,36 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	64,  // 123: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
 	64,  // 124: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
 	64,  // 125: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	42,  // 126: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	75,  // 127: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	64,  // 128: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	66,  // 129: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	64,  // 130: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	48,  // 131: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	46,  // 132: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	76,  // 133: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	77,  // 134: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	53,  // 135: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	53,  // 136: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	64,  // 137: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	64,  // 138: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	52,  // 139: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	53,  // 140: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	64,  // 141: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	47,  // 142: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	64,  // 143: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	64,  // 144: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 145: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	64,  // 146: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	64,  // 147: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	64,  // 148: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	20,  // 149: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	150, // [150:150] is the sub-list for method output_type
-	150, // [150:150] is the sub-list for method input_type
-	150, // [150:150] is the sub-list for extension type_name
-	150, // [150:150] is the sub-list for extension extendee
-	0,   // [0:150] is the sub-list for field type_name
+	64,  // 126: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	42,  // 127: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	75,  // 128: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	64,  // 129: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	66,  // 130: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	64,  // 131: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	48,  // 132: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	46,  // 133: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	76,  // 134: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	77,  // 135: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	53,  // 136: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	53,  // 137: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	64,  // 138: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	64,  // 139: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	52,  // 140: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	53,  // 141: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	64,  // 142: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	47,  // 143: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	64,  // 144: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	64,  // 145: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 146: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	64,  // 147: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	64,  // 148: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	64,  // 149: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	20,  // 150: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	151, // [151:151] is the sub-list for method output_type
+	151, // [151:151] is the sub-list for method input_type
+	151, // [151:151] is the sub-list for extension type_name
+	151, // [151:151] is the sub-list for extension extendee
+	0,   // [0:151] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }

@@ -69,7 +69,7 @@ func (s *Server) admit(ctx context.Context, v state.View, next *api.StackSpec) (
 	if foreign := access.MayChange(v, ca.From(ctx), next.Name); foreign != nil { // no grant would help
 		return "", foreign
 	}
-	return "", c.refuse(fmt.Sprintf("deploy stack %q like this", next.Name), err)
+	return "", c.refuse(fmt.Sprintf("deploy stack %q like this", next.Name), c.withSecretAdvice(err, next))
 }
 
 // recheckLimits checks the limits of an admitted release again, as other stacks may have grown while it was drafted.
@@ -162,6 +162,7 @@ func (c *confinement) taskReaches(stack, name string, task *api.TaskSpec) []*api
 			all = append(all, confine.TaskReaches(r.Spec, name, task)...)
 		}
 	}
+	all = c.withClusterSecrets(all, name, task)
 	return c.withVolumes(all, stack, func(vol *api.VolumeSpec) bool {
 		return !vol.External && spec.Mounts(task, vol.Name)
 	})
@@ -173,7 +174,7 @@ func addMissingGrants(ctx context.Context, v state.View, out *api.InspectService
 	if c == nil || spec.Find(c.stacks, svc.Stack) == nil {
 		return
 	}
-	if err := c.checkGrants(spec.Find(c.stacks, svc.Stack)); err != nil {
+	if err := c.checkGrants(draft.WithOwnSecrets(v, spec.Find(c.stacks, svc.Stack))); err != nil {
 		out.DeployRefusal = err.Error()
 	}
 	isChecked := map[string]bool{}

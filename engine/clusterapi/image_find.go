@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
 	"orch/engine/security/access"
 	"orch/engine/security/ca"
 	"orch/engine/security/confine"
@@ -20,9 +21,11 @@ func (s *Server) FindImages(
 ) (*connect.Response[api.FindImagesResponse], error) {
 	// A release that lacks a grant is refused here already, before its images are built and stored. The limits are left
 	// to the release, which may keep the present replica counts.
-	v, stack := s.Store.View(), r.Msg.GetSpec()
+	v := s.Store.View()
+	stack := draft.WithOwnSecrets(v, r.Msg.GetSpec())
 	if c := confinementOf(ctx, v); c != nil && access.MayChange(v, ca.From(ctx), stack.GetName()) == nil {
 		if why := confine.Refuse(c.holder, c.grants, grants.Reaches(v, stack)); why != nil {
+			why = c.withSecretAdvice(why, stack)
 			return nil, c.refuse(fmt.Sprintf("deploy stack %q like this", stack.GetName()), why)
 		}
 	}

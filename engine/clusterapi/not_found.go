@@ -47,6 +47,8 @@ func nearest(v state.View, noun, name string) string {
 		for _, s := range v.Secrets() {
 			if s.Stack == "" {
 				known = append(known, s.Name)
+			} else if s.External {
+				known = append(known, state.SecretID(s.Stack, s.Name))
 			}
 		}
 	case "route":

@@ -15,32 +15,36 @@ import (
 	"orch/engine/state"
 )
 
-// PutSecret creates a cluster-wide secret, or replaces its value.
+// PutSecret creates a cluster-wide secret or a stack's own value of one, or replaces the value.
 func (s *Server) PutSecret(
 	ctx context.Context, r *connect.Request[api.PutSecretRequest],
 ) (*connect.Response[api.PutSecretResponse], error) {
-	m := r.Msg
-	if err := s.mayChange(ctx, ""); err != nil {
+	m, v := r.Msg, s.Store.View()
+	stack, name, err := s.secretToChange(ctx, v, m.Name)
+	if err != nil {
 		return nil, err
 	}
 	if m.Name == "" || len(m.Value) == 0 {
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("a secret needs a name and a value"))
 	}
-	value, err := s.drafts().Seal("", m.Name, m.Value)
+	value, err := s.drafts().Seal(stack, name, m.Value)
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	if s.Store.View().CurrentSecret("", m.Name) != nil && !m.Replace {
-		return nil, connect.NewError(connect.CodeAlreadyExists,
-			fmt.Errorf("secret %q already exists: `orch secret rotate` gives it a new value", m.Name))
+	if err := cmp.Or(checkOverwrite(v, stack, name, m), maySetOwnSecret(ctx, v, stack, name)); err != nil {
+		return nil, err
 	}
-	if err := s.drafts().CheckUsers(m.Name, m.Value); err != nil {
+	if stack != "" {
+		value.External, value.ConfinedTo = true, holderOf(ctx, v)
+	}
+	if err := s.drafts().CheckUsers(stack, name, m.Value); err != nil {
 		return nil, s.draftError(err)
 	}
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutSecret{PutSecret: value}}); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&api.PutSecretResponse{Digest: value.Digest}), nil
+	note := createdNote(s.Store.View(), value)
+	return connect.NewResponse(&api.PutSecretResponse{Digest: value.Digest, Note: note}), nil
 }
 
 // ListSecrets returns the values of all secrets that are kept, without the values themselves: the current
@@ -53,6 +57,9 @@ func (s *Server) ListSecrets(
 	for _, sec := range v.Secrets() {
 		sec = proto.CloneOf(sec)
 		sec.Sealed, sec.Services = nil, users[sec.Digest]
+		if sec.Current {
+			sec.Note = secretNote(v, users, sec)
+		}
 		out.Secrets = append(out.Secrets, sec)
 	}
 	slices.SortStableFunc(out.Secrets, func(a, b *api.SecretValue) int {
@@ -63,18 +70,24 @@ func (s *Server) ListSecrets(
 	return connect.NewResponse(out), nil
 }
 
-// RemoveSecret deletes a cluster-wide secret.
+// RemoveSecret deletes a cluster-wide secret, or a stack's own value of one.
 func (s *Server) RemoveSecret(
 	ctx context.Context, r *connect.Request[api.RemoveSecretRequest],
 ) (*connect.Response[api.RemoveSecretResponse], error) {
-	if v := s.Store.View(); v.CurrentSecret("", r.Msg.Name) == nil {
-		return nil, notFound(v, "secret", r.Msg.Name)
-	}
-	id := state.SecretID("", r.Msg.Name)
-	if _, err := s.propose(ctx, &api.Command{
-		Kind: &api.Command_RemoveSecret{RemoveSecret: &api.RemoveSecret{Id: id}},
-	}); err != nil {
+	v := s.Store.View()
+	stack, name, err := s.secretToChange(ctx, v, r.Msg.Name)
+	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&api.RemoveSecretResponse{}), nil
+	if old := v.CurrentSecret(stack, name); old == nil {
+		return nil, notFound(v, "secret", r.Msg.Name)
+	} else if stack != "" && !old.External {
+		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no secret %q to remove: that value "+
+			"belongs to the stack's releases and volumes, and goes with the last one that needs it", r.Msg.Name))
+	}
+	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != ""}
+	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveSecret{RemoveSecret: remove}}); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&api.RemoveSecretResponse{Note: removedNote(v, stack, name)}), nil
 }

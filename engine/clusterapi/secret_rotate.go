@@ -32,13 +32,16 @@ func (s *Server) RotateSecret(
 		return nil, err
 	}
 	stacks := rotate.Stacks(v, old)
-	if old.Stack != "" && len(stacks) == 0 {
+	if old.Stack != "" && !old.External && len(stacks) == 0 {
 		return nil, invalid("stack %q has no secret %q any more: its value is only kept for rollbacks and volumes",
 			old.Stack, old.Name)
 	}
 	value, err := s.rotated(v, old, r.Msg)
 	if err != nil {
 		return nil, err
+	}
+	if old.External {
+		value.External, value.ConfinedTo = true, holderOf(ctx, v)
 	}
 	out := &api.RotateSecretResponse{Digest: value.Digest, Replaced: old.Digest}
 	if r.Msg.Stack != "" {
@@ -79,7 +82,7 @@ func (s *Server) StartSecretRotation(
 	}
 	value, err := s.drafts().Seal("", r.Msg.Name, r.Msg.Value)
 	if err == nil {
-		err = s.drafts().CheckUsers(r.Msg.Name, r.Msg.Value)
+		err = s.drafts().CheckUsers("", r.Msg.Name, r.Msg.Value)
 	}
 	if err != nil {
 		return nil, s.draftError(err)
@@ -156,6 +159,9 @@ func findSecret(v state.View, name string) (*api.SecretValue, error) {
 		if s := v.CurrentSecret(stack, own); s != nil && stack != "" {
 			return s, nil
 		}
+		if note := draft.UnappliedSecret(v, name); note != "" {
+			return nil, connect.NewError(connect.CodeNotFound, errors.New(note))
+		}
 		return nil, notFound(v, "secret", name)
 	}
 	if s := v.CurrentSecret("", name); s != nil {
@@ -195,10 +201,10 @@ func (s *Server) rotated(v state.View, old *api.SecretValue, ask *api.RotateSecr
 	case len(ask.Value) > 0:
 		value, err = s.drafts().Seal(old.Stack, old.Name, ask.Value)
 		if err == nil && old.Stack == "" { // before the first of its stacks is released
-			err = s.drafts().CheckUsers(old.Name, ask.Value)
+			err = s.drafts().CheckUsers("", old.Name, ask.Value)
 		}
 	default:
-		declared := declaredSecret(v, old)
+		declared := draft.RunningSecret(v, old.Stack, old.Name)
 		if declared.GetGenerate() == 0 {
 			return nil, invalid("the value of secret %q was not generated: give the new one with --from FILE, "+
 				"or --from - for standard input", old.Name)
@@ -212,20 +218,6 @@ func (s *Server) rotated(v state.View, old *api.SecretValue, ask *api.RotateSecr
 		value.Replaces = old.Digest
 	}
 	return value, nil
-}
-
-// declaredSecret returns what the stack of a secret declares for it, or nil.
-func declaredSecret(v state.View, s *api.SecretValue) *api.SecretSpec {
-	st := v.Stack(s.Stack)
-	if st == nil {
-		return nil
-	}
-	for _, declared := range draft.Effective(v, st).GetSecrets() {
-		if declared.Name == s.Name && !declared.External {
-			return declared
-		}
-	}
-	return nil
 }
 
 // rotateIn releases a stack with another value of a secret, or returns what that would change.

@@ -213,6 +213,9 @@ func (w *writer) deleteStack(name string) {
 	}
 	w.deleteSecrets(name)
 	w.settleSecrets(name)
+	if st.ExpiresAt != nil {
+		w.setOwnSecretDeadlines(name, w.ownSecretDeadline())
+	}
 	for _, n := range w.NetworksOf(name) {
 		w.delete(networkTable, n)
 	}

@@ -88,6 +88,7 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 	if b := p.Bundle; b.GetHash() != "" && w.Bundle(b.Hash) == nil {
 		w.put(bundleTable, b)
 	}
+	w.setOwnSecretDeadlines(r.Stack, nil)
 	for _, s := range p.Secrets {
 		if s.GetReplaces() != "" {
 			s = proto.CloneOf(s)
@@ -96,6 +97,9 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 		if err := w.putSecret(s); err != nil {
 			return err
 		}
+	}
+	if err := w.checkOwnSecrets(r); err != nil {
+		return err
 	}
 	if isNew {
 		if err := w.checkKeptSecrets(r); err != nil {

@@ -32,12 +32,17 @@ func (w *writer) putSecret(s *api.SecretValue) error {
 	}
 	s = proto.CloneOf(s)
 	s.Id, s.CreatedAt = SecretID(s.Stack, s.Name)+"@"+s.Digest, w.now
-	w.makeCurrent(s)
+	if s.External {
+		w.putOwnSecret(s)
+	} else {
+		w.makeCurrent(s)
+	}
 	return nil
 }
 
 // makeCurrent writes a value of a secret as the one that new releases get.
 func (w *writer) makeCurrent(s *api.SecretValue) {
+	isExternal := s.External || w.HasOwnSecret(s.Stack, s.Name)
 	for _, other := range w.SecretValues(s.Stack, s.Name) {
 		if other.Current && other.Digest != s.Digest {
 			other = proto.CloneOf(other)
@@ -49,7 +54,7 @@ func (w *writer) makeCurrent(s *api.SecretValue) {
 		}
 	}
 	s = proto.CloneOf(s)
-	s.Current, s.RetiredAt = true, nil
+	s.Current, s.RetiredAt, s.External = true, nil, isExternal
 	w.put(secretTable, s)
 }
 
@@ -126,11 +131,22 @@ func (v View) CurrentSecret(stack, name string) *api.SecretValue {
 
 func (w *writer) removeSecret(r *api.RemoveSecret) error {
 	stack, name := spec.SplitServiceID(r.GetId())
+	if at := w.CurrentSecret(stack, name).GetExpiresAt(); r.GetExpired() &&
+		(at == nil || w.now.AsTime().Before(at.AsTime())) {
+		return refuse(Stale, "secret %q has not expired", r.Id)
+	}
+	if stack != "" && w.HasOwnSecret(stack, name) {
+		return w.removeOwnSecret(r, stack, name)
+	}
 	values := w.SecretValues(stack, name)
 	if len(values) == 0 {
 		return refuse(NotFound, "no secret %q", name)
 	}
+	users := w.SecretUsers()
 	for _, svc := range w.Services() {
+		if stack == "" && w.HasOwnSecret(svc.Stack, name) && !w.usesSecret(users, svc.Stack, "", name) {
+			continue
+		}
 		for _, ref := range svc.Spec.GetTask().GetSecrets() {
 			if ref.Name == name && (stack == "" || svc.Stack == stack) {
 				return refuse(InUse, "secret %q is in use by service %q", name, svc.Id)
@@ -158,13 +174,13 @@ func (w *writer) removeSecret(r *api.RemoveSecret) error {
 
 // forgetSecrets deletes the values of a stack's own secrets that no kept release and no version in
 // use refers to. Only a new release may call this: one that was evaluated before relies on the values
-// that existed then, and is stale now. Secrets that operators created belong to no stack: only their
+// that existed then, and is stale now. Secrets that operators created stay: only their
 // earlier values are deleted, once no stack refers to them and no rotation may return to them.
 func (w *writer) forgetSecrets(stack string) {
 	used := map[secretUse]bool{}
 	w.secretsIn(stack, used)
 	for _, s := range w.secretsOf(stack) {
-		if !used[secretUse{s.Name, s.Digest}] && !w.opensVolumes(s) {
+		if !used[secretUse{s.Name, s.Digest}] && !w.opensVolumes(s) && !isOwnSecret(s) {
 			w.delete(secretTable, s)
 		}
 	}

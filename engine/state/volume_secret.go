@@ -38,13 +38,14 @@ func (v View) opensVolumes(s *api.SecretValue) bool {
 	return s.OpensVolumes && s.Current && v.hasVolumes(s.Stack)
 }
 
-// deleteSecrets deletes the secrets of a stack that is gone, except those that its volumes may need.
+// deleteSecrets deletes the secrets of a stack that is gone, unless its volumes may need them or an operator has
+// created them.
 func (w *writer) deleteSecrets(stack string) {
 	if stack == "" { // those are the cluster's
 		return
 	}
 	for _, s := range w.secretsOf(stack) {
-		if !w.opensVolumes(s) {
+		if !w.opensVolumes(s) && !isOwnSecret(s) {
 			w.delete(secretTable, s)
 		}
 	}

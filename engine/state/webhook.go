@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // Webhooks returns all webhooks, sorted by name.
@@ -61,7 +62,7 @@ func (w *writer) declareWebhooks(stack string, s *api.StackSpec) {
 		switch {
 		case n.Job:
 			h.Job = h.Name
-		case slices.ContainsFunc(s.Secrets, func(x *api.SecretSpec) bool { return x.Name == n.Name && x.External }):
+		case spec.IsClusterSecret(spec.Find(s.Secrets, n.Name)):
 			h.Secret = SecretID("", n.Name)
 		default:
 			h.Secret = SecretID(stack, n.Name)

@@ -51,6 +51,8 @@ type cluster struct {
 	called     map[string]bool // the methods of the API
 	story      []string
 	fault      error // the first one
+
+	keptKeys map[string]bool // the stacks whose own value of "key" no preview has had
 }
 
 // The first host is the engine.
@@ -65,8 +67,8 @@ func newCluster() *cluster {
 	c := &cluster{
 		World: simulate.New(), key: seal.Key{}, history: event.NewRing(), playbooks: map[string][]string{},
 		watchers: map[*watcher]bool{}, rows: rows{}, previews: map[string]bool{}, rewinds: map[string]bool{},
-		disposable: map[string]bool{},
-		clients:    map[string]clients.Cluster{}, kept: map[string]bool{}, called: map[string]bool{},
+		disposable: map[string]bool{}, keptKeys: map[string]bool{},
+		clients: map[string]clients.Cluster{}, kept: map[string]bool{}, called: map[string]bool{},
 	}
 	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
 	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.committed, true, true, true
@@ -153,10 +155,12 @@ func (c *cluster) committed(v state.View, deltas []state.Delta) error {
 				c.disposable[api.VolumeID(stack, data.Name)] = c.previews[stack]
 			}
 		}
+		c.noteOwnKey(v, d)
 		c.check(c.rows.apply(d))
 	}
 	c.check(c.oracle.Mistake)
 	c.check(checkClaims(v))
+	c.check(checkOwnKeys(c.before, v, c.caller.method, deltas))
 	if c.caller.operator == team {
 		c.check(checkGrants(c.before, v, c.caller.method, deltas))
 	}

@@ -8,6 +8,7 @@
 //   - No task starts on empty data, and no copy is deleted early.
 //   - A service serves or can be woken. If not, doctor names it, and following doctor's advice ends the problem.
 //   - A limited operator changes nothing beyond its grants.
+//   - No release gives the cluster's secret to a stack that has its own value.
 //   - Once a stack is gone and all retention has passed, nothing of it is left.
 //
 // A failure prints the shortest script that still fails. Save it as testdata/NAME.txt, and TestScripts keeps running

@@ -67,8 +67,9 @@ var steps = []step{
 	{"Rebalance", 2, "orch rebalance"},
 
 	{"PutSecret", 2, "orch secret create key - --replace"},
-	{"RemoveSecret", 2, "orch secret rm {key|STACK/password}"},
-	{"RotateSecret", 4, "orch secret rotate {key --from -|STACK/password}"},
+	{"PutSecret", 8, "orch secret create {STACK|STACK|team-app|team-pr}/key - {|--replace}"},
+	{"RemoveSecret", 4, "orch secret rm {key|STACK/password|STACK/key|STACK/key --force}"},
+	{"RotateSecret", 4, "orch secret rotate {key --from -|STACK/key --from -|STACK/password}"},
 	{"StartSecretRotation", 2, "rotate-everywhere key"},
 	{"SetMaintenance", 2, "orch route maintenance {on|on|off} {www|STACK}.test"},
 	{"SetRouteSettings", 1, "orch route settings --http-port {80|8001}"},
@@ -115,7 +116,7 @@ var stacks = []string{"shop", "team-app", "team-pr"}
 // features has a pattern for each feature of testdata/app.star.
 var features = []string{
 	"{db|db|db|}", "{sleeps|}", "{db-sleeps|}", "{backup|}", "{canary|||}", "{migrate|||}", "{snapshot|||}",
-	"{report|||}", "{upgrade|||}", "{pauses|||||}", "{large|||}", "{ssd|||||}", "{bind||||}", "{key||||}",
+	"{report|||}", "{upgrade|||}", "{pauses|||||}", "{large|||}", "{ssd|||||}", "{bind||||}", "{key||}",
 	"{registry|||||||}", "{port=8001||}", "{host=www||}", "{take-over=STACK|||||||||}", "{--force|||||||}",
 	"{near|||||}", "{global|||||}", "{needs-shop|||||}", "{--no-start|||||||||||}",
 	"{uploads||}", "{copies=one|copies=one|copies=per_node|}", "{shared|shared canary|}",

@@ -62,6 +62,11 @@ func (c *cluster) checkNothingIsLeft() {
 		try("orch backup rm %s/uploads --all", stack)
 		try("orch secret rm %s/password", stack)
 	}
+	for _, stack := range stacks {
+		if c.keptKeys[stack] {
+			try("orch secret rm %s/key", stack)
+		}
+	}
 	try("wait 2400h")
 	for _, row := range c.State.View().Volumes() {
 		if row.InTrash() && row.Trash.Until == nil { // such as a copy that a lost node has come back with

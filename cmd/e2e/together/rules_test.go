@@ -68,7 +68,7 @@ const bindGrant, secretGrant, registryGrant = "bind-ro:/etc/node", "secret:key",
 func missingGrant(v state.View, task *api.TaskSpec) string {
 	lacks := func(grant string) bool { return !slices.Contains(v.Allowance(team).GetGrants(), grant) }
 	isBind := func(m *api.Mount) bool { return m.Type == api.MountBind }
-	isKey := func(s *api.FileRef) bool { return s.Name == "key" }
+	isKey := func(s *api.FileRef) bool { return isClusterKey(v, s) }
 	switch {
 	case slices.ContainsFunc(task.GetMounts(), isBind) && lacks(bindGrant):
 		return bindGrant

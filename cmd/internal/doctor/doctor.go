@@ -36,6 +36,8 @@ type Report struct {
 	// VolumeNotes has a warning for each volume that needs a choice of copies, by id. They don't count as problems,
 	// because separate copies may be intended.
 	VolumeNotes map[string]string
+	// SecretNotes names the values that are meant for a stack that doesn't use them. They are no problems either.
+	SecretNotes []string
 	// Engines, Nodes and Stacks count what was examined.
 	Engines, Nodes, Stacks int
 	// Sampled is how many nodes check their networks if the cluster is too large for all to do so, or else 0.
@@ -57,6 +59,7 @@ func Examine(ctx context.Context, client clients.Cluster, options Options) (*Rep
 		ForAdmin:  isAdmin(p.info),
 		Inherited: slices.DeleteFunc(p.allowances, func(a *api.Allowance) bool { return len(a.Inherited) == 0 }),
 		Engines:   len(p.info.Engines), Nodes: len(p.nodes), Stacks: len(p.stacks), ClockDoubt: p.info.ClockDoubt,
+		SecretNotes: p.secretNotes,
 	}
 	report.VolumeNotes = map[string]string{}
 	for _, v := range p.volumes {

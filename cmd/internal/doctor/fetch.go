@@ -28,6 +28,8 @@ type clusterStatus struct {
 	images   []*api.ListedImage
 	// allowances has the grants of operators who are limited to stacks.
 	allowances []*api.Allowance
+	// secretNotes is Report.SecretNotes.
+	secretNotes []string
 	// failedReleases has the newest release of the stacks in which that has failed.
 	failedReleases map[string]*api.Release
 	// hasSucceeded tells which of those stacks have an earlier release that succeeded.
@@ -59,6 +61,7 @@ func (p *clusterStatus) fetch(ctx context.Context, client clients.Cluster, optio
 	calls.Go(func() error { return p.fetchStacks(ctx, client) })
 	calls.Go(func() error { return p.fetchBackups(ctx, client) })
 	calls.Go(func() error { return p.fetchAllowances(ctx, client) })
+	calls.Go(func() error { return p.fetchSecretNotes(ctx, client) })
 	calls.Go(func() error {
 		r, err := client.ListRoutes(ctx, connect.NewRequest(&api.ListRoutesRequest{}))
 		if err == nil {

@@ -46,6 +46,7 @@ func PrintPlan(out io.Writer, p *api.Plan) {
 		printVolumes(out, p.Volumes, nil, false)
 		printImageNotes(out, p.Images)
 		printBuilds(out, p.Builds)
+		printSecrets(out, p.Spec)
 		return
 	}
 	fmt.Fprintf(out, "Stack %s, release %d -> %d:\n", p.Stack, p.BaseRelease, p.BaseRelease+1)
@@ -59,6 +60,7 @@ func PrintPlan(out io.Writer, p *api.Plan) {
 	printBuilds(out, p.Builds)
 	printAutoscale(out, p)
 	printReferences(out, p.Spec)
+	printSecrets(out, p.Spec)
 	printReaches(out, p.Reaches)
 	for _, r := range p.Rollouts {
 		printPlannedRollout(out, r, orderReason(p.Spec, r.Service))

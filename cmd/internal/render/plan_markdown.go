@@ -50,6 +50,7 @@ func PrintPlanMarkdown(out io.Writer, p *api.Plan, ports *api.RouteSettings, now
 	printSection(out, "Source", sourceLines(p, "    "), true)
 	printSection(out, "Problems", problemLines(p), true)
 	printSection(out, "URLs", urlLines(p.Spec, ports), false)
+	printSection(out, "External secrets", secretLines(p.Spec, "    "), true)
 	printSection(out, "Access outside the stack", reachLines(p.Reaches), true)
 	printSection(out, "Changes", changeLines(changes), true)
 }

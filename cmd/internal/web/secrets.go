@@ -24,6 +24,9 @@ func (s *session) secrets(q url.Values) content {
 		values := map[string][]*api.SecretValue{}
 		for _, v := range r.Secrets {
 			name := path.Join(v.Stack, v.Name) // its id has the digest
+			if v.Stack == "" {
+				name += " " // the name of a cluster's secret may have a slash
+			}
 			values[name] = append(values[name], v)
 		}
 		ids, pages := paged(slices.Sorted(maps.Keys(values)), rowsPerPage, q, "page")
@@ -47,16 +50,23 @@ func (s *clusterState) secretCells(values []*api.SecretValue) []cell {
 		stack.Address = pathOf("stack", values[0].Stack)
 	}
 	changed := cell{Note: "Only earlier values are kept, for rollbacks."}
+	var users cell
 	isOutdated := map[string]bool{} // by service
 	for _, v := range values {
 		if v.Current {
 			changed = cell{Text: dayAndMinute(v.CreatedAt)}
+			if v.External {
+				stack.Note = "Its own value, instead of the cluster's"
+			}
+			if v.ExpiresAt != nil {
+				changed.Note = "Expires " + dayAndMinute(v.ExpiresAt)
+			}
+			users.Note = v.Note
 		}
 		for _, id := range v.Services {
 			isOutdated[id] = isOutdated[id] || !v.Current
 		}
 	}
-	var users cell
 	for _, id := range slices.Sorted(maps.Keys(isOutdated)) {
 		user := s.linkToService(id)
 		if isOutdated[id] {
@@ -65,7 +75,7 @@ func (s *clusterState) secretCells(values []*api.SecretValue) []cell {
 		users.Links = append(users.Links, user)
 	}
 	if users.IsEmpty() {
-		users.Note = "No service"
+		users.Note = cmp.Or(users.Note, "No service")
 	}
 	return []cell{{Text: values[0].Name}, stack, changed, users}
 }

@@ -17,3 +17,12 @@ func TestSecretsView(t *testing.T) {
 	p.has(p.open("/secrets")(), ">shop/web</a>", "shop/db (earlier value)", "No service", "!/stack/gone", "!d1gest",
 		"!sea1ed", "!Only earlier values")
 }
+
+func TestSecretsViewShowsWhoseValueApplies(t *testing.T) {
+	p := newStackPage(t)
+	p.client.secrets = []*api.SecretValue{
+		{Name: "shop/key", Current: true, Note: "it applies to no stack"},
+		{Name: "key", Stack: "shop", Current: true, External: true},
+	}
+	p.has(p.open("/secrets")(), "it applies to no stack", "Its own value", "No service")
+}

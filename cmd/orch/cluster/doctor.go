@@ -45,6 +45,9 @@ how clients reach hostnames.`,
 				fmt.Fprintf(cmd.OutOrStdout(), "Note on volume %s: %s.\n", term.Line(id),
 					term.Line(report.VolumeNotes[id]))
 			}
+			for _, note := range report.SecretNotes {
+				fmt.Fprintf(cmd.OutOrStdout(), "Note: %s.\n", term.Line(note))
+			}
 			printInherited(cmd.OutOrStdout(), report)
 			for _, f := range report.Findings {
 				printFinding(cmd.OutOrStdout(), f, "")

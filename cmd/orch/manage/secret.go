@@ -3,7 +3,9 @@ package manage
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
@@ -13,6 +15,8 @@ import (
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
+	"orch/engine/spec"
+	"orch/engine/state"
 )
 
 func secretCommand() *cobra.Command {
@@ -31,29 +35,64 @@ receive them as files on tmpfs, or in their environment.`,
 func secretCreate() *cobra.Command {
 	var replace bool
 	cmd := &cobra.Command{
-		Use: "create NAME FILE", Short: "Create a secret from a file, or from standard input with -",
+		Use: "create [STACK/]NAME FILE", Short: "Create a secret from a file, or from standard input with -",
 		Long: "Create a secret from a file, or from standard input with -. Later,\n" +
-			"`orch secret rotate` gives it a new value and updates the services that use it.",
-		Args: cli.Exactly("a name", "a file or -"),
+			"`orch secret rotate` gives it a new value and updates the services that use it." + `
+
+NAME is for all stacks. STACK/NAME is that stack's own value, which it gets
+instead of the cluster's from its next release on. The stack doesn't have to
+exist yet.`,
+		Example: "  orch secret create api-key live.txt\n  orch secret create shop-staging/api-key test.txt",
+		Args:    cli.Exactly("a name", "a file or -"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			value, err := readSecret(cmd, args[1])
 			if err != nil {
 				return err
 			}
 			return clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+				if err := checkOwnSecrets(cmd.Context(), client, args[0]); err != nil {
+					return err
+				}
 				request := &api.PutSecretRequest{Name: args[0], Value: value, Replace: replace}
-				_, err := client.PutSecret(cmd.Context(), connect.NewRequest(request))
+				r, err := client.PutSecret(cmd.Context(), connect.NewRequest(request))
+				if err != nil {
+					return err
+				}
+				defer printSecretNote(cmd, r.Msg.Note)
 				is := "is created"
 				if replace {
 					is = "has its new value; services get it with their next release"
 				}
-				return cli.Report(cmd, err, "Secret %s %s.", args[0], is)
+				return cli.Report(cmd, nil, "Secret %s %s.", args[0], is)
 			})(cmd, args)
 		},
 	}
 	cmd.Flags().BoolVar(&replace, "replace", false,
 		"give an existing secret a new value; services get it with their next release")
 	return cmd
+}
+
+// checkOwnSecrets refuses a new STACK/NAME in a cluster that would store it as a secret that nothing uses.
+func checkOwnSecrets(ctx context.Context, client clients.Cluster, name string) error {
+	if stack, _ := spec.SplitSecretName(name); stack == "" {
+		return nil
+	}
+	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+	if err != nil || info.Msg.Cluster.GetVersion() >= state.OwnsSecrets {
+		return err
+	}
+	all, err := client.ListSecrets(ctx, connect.NewRequest(&api.ListSecretsRequest{}))
+	if err != nil || slices.ContainsFunc(all.Msg.Secrets, func(s *api.SecretValue) bool { return s.Name == name }) {
+		return err
+	}
+	return fmt.Errorf("cannot create secret %s: a stack's own value needs a newer orch on all engines; "+
+		"run `orch upgrade`", name)
+}
+
+func printSecretNote(cmd *cobra.Command, note string) {
+	if note != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note: "+note)
+	}
 }
 
 func readSecret(cmd *cobra.Command, path string) (b []byte, err error) {
@@ -78,7 +117,8 @@ func secretLs() *cobra.Command {
 		return r.Msg.Secrets, nil
 	}
 	cmd.Long = `List secrets, without their values. VERSION identifies a value without revealing
-it. Earlier values are listed as long as a rollback may need them.`
+it. Earlier values are listed as long as a rollback may need them. STACK says
+whose value it is, and is empty for the cluster's.`
 	return clients.ListCommand(cmd, fetch, func(all []*api.SecretValue) *cli.Table {
 		t := &cli.Table{Header: []string{"NAME", "STACK", "VERSION", "AGE", "USED BY"}}
 		for _, s := range all {
@@ -92,6 +132,10 @@ it. Earlier values are listed as long as a rollback may need them.`
 func usedBy(s *api.SecretValue) string {
 	text := strings.Join(s.Services, ", ")
 	switch {
+	case s.Note != "" && text == "":
+		return "(not applied; `orch doctor` says why)"
+	case s.ExpiresAt != nil:
+		return "(expires on " + s.ExpiresAt.AsTime().Local().Format(time.DateOnly) + ")"
 	case s.Current:
 		return text
 	case text == "":
@@ -124,13 +168,23 @@ func secretInspect() *cobra.Command {
 }
 
 func secretRm() *cobra.Command {
-	return &cobra.Command{
-		Use: "rm NAME", Short: "Remove a secret that no service uses", Args: cli.Exactly("a secret"),
+	var force bool
+	cmd := &cobra.Command{
+		Use: "rm [STACK/]NAME", Short: "Remove a secret that no service uses", Args: cli.Exactly("a secret"),
+		Long: `Remove a secret that no service uses. STACK/NAME is a stack's own value; without
+it, the stack gets the cluster's value the next time you deploy its playbook.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			_, err := client.RemoveSecret(cmd.Context(), connect.NewRequest(&api.RemoveSecretRequest{Name: args[0]}))
-			return cli.Report(cmd, err, "Removed secret %s.", args[0])
+			request := &api.RemoveSecretRequest{Name: args[0], Force: force}
+			r, err := client.RemoveSecret(cmd.Context(), connect.NewRequest(request))
+			if err != nil {
+				return err
+			}
+			defer printSecretNote(cmd, r.Msg.Note)
+			return cli.Report(cmd, nil, "Removed secret %s.", args[0])
 		}),
 	}
+	cmd.Flags().BoolVar(&force, "force", false, "remove a stack's own value even if the stack is using it")
+	return cmd
 }
 
 func secretRecipient() *cobra.Command {

@@ -64,7 +64,8 @@ Volumes are kept; those declared with on_remove = "delete" go to the trash for
 48 hours. Generated secrets are kept as long as one of the stack's volumes is,
 so that a database still accepts its password when the stack is deployed again.
 If the stack has a ttl, all volumes that orch created for it go to the trash,
-and their backups expire with them.`,
+and their backups expire with them. Secrets that you created as STACK/NAME are
+kept; for a stack with a ttl, they expire after 30 days.`,
 		Args: cli.Exactly("a stack"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			question := func() (string, error) { return removalQuestion(cmd.Context(), client, args[0]) }

@@ -21,6 +21,7 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	if err := d.admit(ctx, v); err != nil {
 		return nil, err
 	}
+	d.settleOwnSecrets(v)
 	isTeamContent := false
 	if b.Admit != nil {
 		holder, err := b.Admit(ctx, v, stack)

@@ -50,10 +50,7 @@ func (b *Builder) checkNotify(v state.View, old *api.StackSpec, d *Draft) error 
 
 // valueOf returns the value that a secret has once the draft is committed.
 func (d *Draft) valueOf(v state.View, secret *api.SecretSpec) *api.SecretValue {
-	stack := d.Release.Stack
-	if secret.External {
-		stack = ""
-	}
+	stack := spec.SecretOwner(d.Release.Stack, secret)
 	for _, value := range d.secrets {
 		if value.Stack == stack && value.Name == secret.Name {
 			return value

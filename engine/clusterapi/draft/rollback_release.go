@@ -98,7 +98,7 @@ func declaresWith(v state.View, r *api.Release, unstored *api.Bundle) string {
 func declaredHash(s *api.StackSpec) string {
 	s = proto.CloneOf(s)
 	for _, secret := range s.GetSecrets() {
-		secret.Digest = ""
+		secret.Digest, secret.Own = "", false
 	}
 	for _, svc := range s.GetServices() {
 		svc.Replicas = 0

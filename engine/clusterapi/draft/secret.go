@@ -27,10 +27,7 @@ func (b *Builder) secrets(v state.View, d *Draft) error {
 		given[g.Name] = g
 	}
 	for _, sec := range stack.Secrets {
-		where := stack.Name
-		if sec.External {
-			where = ""
-		}
+		where := spec.SecretOwner(stack.Name, sec)
 		value := cmp.Or(own[state.SecretID(where, sec.Name)], v.CurrentSecret(where, sec.Name))
 		var err error
 		switch g := given[sec.Name]; {
@@ -50,7 +47,7 @@ func (b *Builder) secrets(v state.View, d *Draft) error {
 				"secret %q has no value yet: %s where `orch run` runs", sec.Name, missing(sec.Source))})
 		case sec.External || sec.Generate == 0:
 			return refusal(Blocked, spec.Problem{Origin: sec.Origin, Text: fmt.Sprintf(
-				"secret %q has no value yet: create it with `orch secret create %s FILE`", sec.Name, sec.Name)})
+				"secret %q has no value yet: %s", sec.Name, createAdvice(v, stack.Name, sec))})
 		default:
 			if value, err = b.Generate(stack.Name, sec); err != nil {
 				return err

@@ -32,18 +32,19 @@ func (b *Builder) checkUsers(
 	return nil
 }
 
-// CheckUsers returns an error if a route takes its users from a secret of the cluster, and nodes can't check those in
-// its new value.
-func (b *Builder) CheckUsers(name string, content []byte) error {
+// CheckUsers returns an error if a route takes its users from a secret of a stack or ("") of the cluster, and nodes
+// can't check the users in its new value.
+func (b *Builder) CheckUsers(stack, name string, content []byte) error {
 	err := htpasswd.Check(content)
 	if err == nil {
 		return nil
 	}
 	v := b.View()
-	values := v.SecretValues("", name)
+	values := v.SecretValues(stack, name)
 	for _, svc := range v.Services() {
 		for _, r := range svc.Spec.GetRoutes() {
-			if !svc.Removed && slices.ContainsFunc(values, func(s *api.SecretValue) bool { return hasUsers(r, s) }) {
+			has := func(s *api.SecretValue) bool { return hasUsers(r, s) }
+			if !svc.Removed && (svc.Stack == stack && r.Auth == name || slices.ContainsFunc(values, has)) {
 				return invalid("%s", usersText(r, err))
 			}
 		}

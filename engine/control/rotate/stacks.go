@@ -29,11 +29,12 @@ func running(v state.View, stack string) *api.StackSpec {
 	return nil
 }
 
-// uses reports whether a stack declares a secret, with whichever value.
+// uses reports whether the next release of a stack would get a secret, with whichever value.
 func uses(v state.View, stack string, s *api.SecretValue) bool {
 	return (s.Stack == "" || s.Stack == stack) &&
 		slices.ContainsFunc(running(v, stack).GetSecrets(), func(declared *api.SecretSpec) bool {
-			return declared.Name == s.Name && declared.External == (s.Stack == "")
+			return declared.Name == s.Name &&
+				(declared.External && !declared.Own && !v.HasOwnSecret(stack, s.Name)) == (s.Stack == "")
 		})
 }
 

@@ -87,6 +87,8 @@ func MayPropose(v state.View, id ca.Identity, c *api.Command) error {
 		stack = k.SetStack.Name
 	case *api.Command_PutSecret:
 		stack = k.PutSecret.Stack
+	case *api.Command_RemoveSecret:
+		stack, _ = spec.SplitServiceID(k.RemoveSecret.GetId())
 	case *api.Command_SignalRollout:
 		stack, _ = spec.SplitServiceID(k.SignalRollout.ServiceId)
 	case *api.Command_SetScale:

@@ -98,7 +98,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 			"verify_every",
 	},
 	"BackupKeep": {harmless: "hourly daily weekly monthly yearly"},
-	"SecretSpec": {examined: "name external", harmless: "generate digest source"},
+	"SecretSpec": {examined: "name external own", harmless: "generate digest source"},
 	"ConfigSpec": {examined: "content external", harmless: "name digest"},
 }
 

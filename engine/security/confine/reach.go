@@ -121,7 +121,7 @@ func (f *finder) fill(text string) string {
 func keys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
 func (f *finder) secret(s *api.SecretSpec) {
-	if f.used[s] = true; s.GetExternal() {
+	if f.used[s] = true; spec.IsClusterSecret(s) {
 		f.add(s.Origin, "secret:"+s.Name, "reads the cluster's secret %q", s.Name)
 	}
 }

@@ -160,7 +160,7 @@ func (u Upgrade) notified(v state.View, s *api.StackSpec) (all []string) {
 		}
 		// The stack's operator may have changed the current value of its own secret during the upgrade.
 		value := v.Secret(state.SecretID(s.Name, n.Name) + "@" + secret.Digest)
-		if secret.External {
+		if spec.IsClusterSecret(secret) {
 			value = v.CurrentSecret("", n.Name)
 		}
 		// A value that can't be read is one that the webhook can't use either, and `orch doctor` reports that.

@@ -51,7 +51,11 @@ func Webhook(v state.View, key seal.Key, h *api.Webhook, address *url.URL) error
 	if !h.Declared { // by an admin
 		return nil
 	}
-	return Notify(v, key, current(v, h.Stack), address)
+	releases := current(v, h.Stack)
+	if holder := v.CurrentSecret(spec.SplitServiceID(h.Secret)).GetConfinedTo(); holder != "" && len(releases) > 0 {
+		releases = append(releases, &api.Release{ConfinedTo: holder}) // a team can set the URL without a release
+	}
+	return Notify(v, key, releases, address)
 }
 
 // Notify is like Webhook for a notify() of the given releases, which need not be committed.

@@ -1,0 +1,97 @@
+package draft
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// RunningSecret returns a secret as a stack declares it now, or nil.
+func RunningSecret(v state.View, stack, name string) *api.SecretSpec {
+	return spec.Find(runningSecrets(v, stack), name)
+}
+
+func runningSecrets(v state.View, stack string) []*api.SecretSpec {
+	if st := v.Stack(stack); st != nil && !st.Removed {
+		return Effective(v, st).GetSecrets()
+	}
+	return nil
+}
+
+// WithOwnSecrets returns a copy of a spec that says which external secrets would get the stack's own value.
+func WithOwnSecrets(v state.View, stack *api.StackSpec) *api.StackSpec {
+	stack = proto.CloneOf(stack)
+	for _, sec := range stack.GetSecrets() {
+		sec.Own = sec.External && (sec.Own || v.HasOwnSecret(stack.Name, sec.Name))
+	}
+	return stack
+}
+
+// settleOwnSecrets decides whose value each external secret gets. Only a playbook goes back from the stack's value to
+// the cluster's; scaling or a rollback never does.
+func (d *Draft) settleOwnSecrets(v state.View) {
+	stack := d.Release.Spec
+	running := runningSecrets(v, stack.Name)
+	for _, sec := range stack.Secrets {
+		was := spec.Find(running, sec.Name)
+		staysOwn := d.bundle == nil && (sec.Own || was.GetOwn())
+		if sec.Own = sec.External && (staysOwn || v.HasOwnSecret(stack.Name, sec.Name)); !sec.External {
+			continue
+		}
+		if note := ownerNote(v, stack, was, sec); note != "" {
+			d.Warnings = append(d.Warnings, "note: "+note)
+		}
+		if note := UnappliedSecret(v, state.SecretID(stack.Name, sec.Name)); note != "" && d.bundle != nil {
+			d.Warnings = append(d.Warnings, "note: "+note)
+		}
+	}
+}
+
+// ownerNote says whose value an external secret gets if that is news, or returns "". was may be nil.
+func ownerNote(v state.View, stack *api.StackSpec, was, sec *api.SecretSpec) string {
+	hadOwn := func(r *api.Release) bool { return spec.Find(r.Spec.GetSecrets(), sec.Name).GetOwn() }
+	isOwnElsewhere := func(s *api.SecretValue) bool { return s.External && s.Name == sec.Name }
+	switch {
+	case was.GetExternal() && was.Own == sec.Own:
+	case sec.Own && was.GetExternal():
+		return fmt.Sprintf("stack %q switches secret %q from the cluster's value to its own. If this release fails "+
+			"and is rolled back, its tasks return to the cluster's value.", stack.Name, sec.Name)
+	case sec.Own:
+		return fmt.Sprintf("stack %q gets its own value of secret %q", stack.Name, sec.Name)
+	case stack.Ttl != nil, // its own value may have expired
+		slices.ContainsFunc(v.Releases(stack.Name), hadOwn), slices.ContainsFunc(v.Secrets(), isOwnElsewhere):
+		return fmt.Sprintf("stack %q gets the cluster's value of secret %q; "+
+			"`orch secret create %[1]s/%[2]s FILE` gives it its own", stack.Name, sec.Name)
+	}
+	return ""
+}
+
+// UnappliedSecret says how to make STACK/NAME apply if an earlier version of orch has stored it as a secret of the
+// cluster, or else returns "".
+func UnappliedSecret(v state.View, name string) string {
+	stack, _ := spec.SplitSecretName(name)
+	if stack == "" || v.CurrentSecret("", name) == nil {
+		return ""
+	}
+	return fmt.Sprintf("secret %q doesn't apply to stack %q, because an earlier version of orch created it for the "+
+		"cluster. To make it the stack's own value, an admin runs "+
+		"`orch secret rm %[1]s && orch secret create %[1]s FILE`", name, stack)
+}
+
+// createAdvice says how to give an external secret of a stack its value.
+func createAdvice(v state.View, stack string, sec *api.SecretSpec) string {
+	own := state.SecretID(stack, sec.Name)
+	if note := UnappliedSecret(v, own); note != "" {
+		return note
+	}
+	if sec.Own {
+		return fmt.Sprintf("the stack's own value was removed; create it again with `orch secret create %s FILE`", own)
+	}
+	return fmt.Sprintf("create it with `orch secret create %s FILE`, or for this stack alone with "+
+		"`orch secret create %s FILE`", sec.Name, own)
+}

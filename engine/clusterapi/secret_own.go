@@ -1,0 +1,138 @@
+package clusterapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
+	"orch/engine/security/confine"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// secretToChange returns the secret that a request creates or removes, if the caller may. STACK/NAME is a stack's own
+// value, unless the cluster still has a secret with that whole name.
+func (s *Server) secretToChange(ctx context.Context, v state.View, text string) (stack, name string, err error) {
+	note := draft.UnappliedSecret(v, text)
+	if note == "" {
+		stack, name = spec.SplitSecretName(text)
+		return stack, name, s.mayChange(ctx, stack)
+	}
+	if err := s.mayChange(ctx, ""); err != nil {
+		return "", "", connect.NewError(connect.CodeOf(err), fmt.Errorf("this operator may not change it: %s", note))
+	}
+	return "", text, nil
+}
+
+// checkOverwrite returns an error if a new value must not take the place of a secret's current one.
+func checkOverwrite(v state.View, stack, name string, r *api.PutSecretRequest) error {
+	old, declared := v.CurrentSecret(stack, name), draft.RunningSecret(v, stack, name)
+	isGenerated := old.GetOpensVolumes() || slices.ContainsFunc(v.Releases(stack), func(r *api.Release) bool {
+		return spec.Find(r.Spec.GetSecrets(), name).GetGenerate() > 0
+	})
+	why := "`orch secret rotate` gives it a new value"
+	switch isOfPlaybook := stack != "" && !old.GetExternal(); {
+	case old == nil, isOfPlaybook && declared.GetExternal() && (r.Replace || !isGenerated):
+		return nil
+	case isOfPlaybook && declared.GetGenerate() > 0:
+		why = "it was generated, and only " + why
+	case isOfPlaybook && old.OpensVolumes && !declared.GetExternal():
+		why = "it was generated, and the stack's volumes may need it; choose another name"
+	case r.Replace:
+		return nil
+	case isOfPlaybook:
+		why = "the stack has it from a release, and its data may need it; --replace overwrites it"
+	case draft.UnappliedSecret(v, name) != "":
+		why = draft.UnappliedSecret(v, name)
+	}
+	return connect.NewError(connect.CodeAlreadyExists, fmt.Errorf("secret %q already exists: %s", r.Name, why))
+}
+
+// maySetOwnSecret returns an error if the caller is confined, and the value is for a stack that it lacks grants for.
+// The cluster's secrets don't count, or a team could never replace the first of two.
+func maySetOwnSecret(ctx context.Context, v state.View, stack, name string) error {
+	c := confinementOf(ctx, v)
+	if c == nil || draft.RunningSecret(v, stack, name) == nil {
+		return nil
+	}
+	c.grants = append(c.grants, "secret:*")
+	return c.refuse(fmt.Sprintf("set a secret of stack %q", stack), c.checkGrants(spec.Find(c.stacks, stack)))
+}
+
+// withSecretAdvice adds the way out that needs no admin to the refusal of a stack that lacks a grant for a secret.
+func (c *confinement) withSecretAdvice(refusal error, stack *api.StackSpec) error {
+	for _, s := range stack.GetSecrets() {
+		if spec.IsClusterSecret(s) && !confine.Allows(c.grants, "secret:"+s.Name) {
+			return fmt.Errorf("%w\nthe stack's own value needs no grant: `orch secret create %s/%s FILE`",
+				refusal, stack.Name, s.Name)
+		}
+	}
+	return refusal
+}
+
+// createdNote says what follows from a value that was just set, or returns "" for a usual secret of the cluster.
+func createdNote(v state.View, s *api.SecretValue) string {
+	switch note := secretNote(v, v.SecretUsers(), s); {
+	case note != "":
+		return note
+	case s.Stack == "" && strings.Contains(s.Name, "/"):
+		return fmt.Sprintf("no playbook can use secret %q, because that is neither a valid NAME nor STACK/NAME", s.Name)
+	case s.Stack != "" && v.Stack(s.Stack) == nil:
+		return fmt.Sprintf("there is no stack %q yet. Once it is deployed, it gets this value for "+
+			"secret(%q, external = True)", s.Stack, s.Name)
+	case s.Stack != "" && draft.RunningSecret(v, s.Stack, s.Name) == nil:
+		return fmt.Sprintf("stack %q gets this value once it declares secret(%q, external = True)", s.Stack, s.Name)
+	}
+	return ""
+}
+
+// secretNote says why a current value isn't used by the stack that it is meant for, or returns "". users is the result
+// of state.View.SecretUsers.
+func secretNote(v state.View, users map[string][]string, s *api.SecretValue) string {
+	if s.Stack == "" {
+		return draft.UnappliedSecret(v, s.Name)
+	}
+	if !s.External {
+		return ""
+	}
+	isInStack := func(id string) bool { return v.Service(id).Stack == s.Stack }
+	isUsed := func(other *api.SecretValue) bool { return slices.ContainsFunc(users[other.Digest], isInStack) }
+	if spec.IsClusterSecret(draft.RunningSecret(v, s.Stack, s.Name)) ||
+		slices.ContainsFunc(v.SecretValues("", s.Name), isUsed) {
+		return fmt.Sprintf("stack %q still uses the cluster's value of secret %q. It gets its own with its next "+
+			"release: deploy it, or run `orch secret rotate %[1]s/%[2]s --from FILE`", s.Stack, s.Name)
+	}
+	return ""
+}
+
+// removedNote says what a stack gets now that its own value is removed.
+func removedNote(v state.View, stack, name string) string {
+	switch {
+	case stack == "":
+		return ""
+	case v.CurrentSecret("", name) == nil:
+		return fmt.Sprintf("the cluster has no secret %q, so stack %q needs a new value before it can be deployed "+
+			"with it", name, stack)
+	}
+	return fmt.Sprintf("the next time that stack %q is deployed with secret %q, it gets the cluster's value",
+		stack, name)
+}
+
+// withClusterSecrets adds to all the cluster's secrets whose values a task has, whatever its stack declares by now.
+func (c *confinement) withClusterSecrets(all []*api.Reach, service string, task *api.TaskSpec) []*api.Reach {
+	for _, ref := range task.GetSecrets() {
+		isListed := slices.ContainsFunc(all, func(r *api.Reach) bool { return r.Grant == "secret:"+ref.Name })
+		if !isListed && c.view.Secret(state.SecretID("", ref.Name)+"@"+ref.Digest) != nil {
+			all = append(all, &api.Reach{
+				Grant: "secret:" + ref.Name, Service: service,
+				What: fmt.Sprintf("reads the cluster's secret %q", ref.Name),
+			})
+		}
+	}
+	return all
+}

@@ -1,0 +1,29 @@
+package spec
+
+import (
+	"regexp"
+	"strings"
+
+	"orch/engine/api"
+)
+
+var secretName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
+
+// SplitSecretName splits STACK/NAME. Anything else is the name of a cluster's secret, and has no stack.
+func SplitSecretName(text string) (stack, name string) {
+	if stack, name, _ = strings.Cut(text, "/"); IsName(stack) && secretName.MatchString(name) {
+		return stack, name
+	}
+	return "", text
+}
+
+// IsClusterSecret reports whether a secret, which may be nil, has the cluster's value.
+func IsClusterSecret(s *api.SecretSpec) bool { return s.GetExternal() && !s.GetOwn() }
+
+// SecretOwner returns whose value a secret of a stack has: the stack's, or "" for the cluster's.
+func SecretOwner(stack string, s *api.SecretSpec) string {
+	if IsClusterSecret(s) {
+		return ""
+	}
+	return stack
+}

@@ -1,0 +1,102 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// A stack's own value of an external secret is a value of the stack with SecretValue.external. It outlives the stack's
+// releases and the stack, because the cluster's value would take its place. Older command sets have no such rows.
+
+// OwnsSecrets is the command set since which a stack can have its own value of an external secret.
+const OwnsSecrets = 12
+
+// previewSecretRetention is how long the own values of a stack with a ttl wait for it to be deployed again.
+const previewSecretRetention = 30 * 24 * time.Hour
+
+// HasOwnSecret reports whether a stack, which need not exist, has its own value of an external secret.
+func (v View) HasOwnSecret(stack, name string) bool {
+	return v.CurrentSecret(stack, name).GetExternal()
+}
+
+func isOwnSecret(s *api.SecretValue) bool { return s.External && s.Current }
+
+// putOwnSecret stores a value that an operator has set for a stack.
+func (w *writer) putOwnSecret(s *api.SecretValue) {
+	old, isGone := w.CurrentSecret(s.Stack, s.Name), w.Stack(s.Stack) == nil
+	isForPreview := old.GetExpiresAt() != nil || !old.GetExternal() && w.Allowance(s.ConfinedTo).GetTtl() != nil
+	if isGone && isForPreview {
+		s.ExpiresAt = w.ownSecretDeadline()
+	}
+	w.makeCurrent(s)
+	if isGone {
+		w.deleteSecrets(s.Stack)
+	}
+}
+
+func (w *writer) ownSecretDeadline() *timestamppb.Timestamp {
+	return timestamppb.New(w.now.AsTime().Add(previewSecretRetention))
+}
+
+// setOwnSecretDeadlines sets when the own values of a stack expire; nil: never.
+func (w *writer) setOwnSecretDeadlines(stack string, at *timestamppb.Timestamp) {
+	for _, s := range w.secretsOf(stack) {
+		if isOwnSecret(s) && !proto.Equal(s.ExpiresAt, at) {
+			s = proto.CloneOf(s)
+			s.ExpiresAt = at
+			w.put(secretTable, s)
+		}
+	}
+}
+
+// checkOwnSecrets refuses a release that relies on an own value that was deleted since the release was evaluated.
+func (w *writer) checkOwnSecrets(r *api.Release) error {
+	for _, s := range r.Spec.GetSecrets() {
+		if s.Own && w.secretValue(r.Stack, s.Name, s.Digest) == nil {
+			return refuse(Stale, "secret %q of stack %q was deleted meanwhile: plan again", s.Name, r.Stack)
+		}
+	}
+	return nil
+}
+
+// removeOwnSecret ends a stack's own value. If that is still needed, it stays as an ordinary value of the stack, and so
+// goes with the last release or volume that needs it.
+func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error {
+	isUsed := w.usesSecret(w.SecretUsers(), stack, stack, name)
+	if isUsed && !r.Force {
+		return refuse(InUse, "secret %q is in use by stack %q: to switch to the cluster's value, run "+
+			"`orch secret rm %[1]s --force`, and then deploy the stack", r.Id, stack)
+	}
+	for _, s := range w.SecretValues(stack, name) {
+		if !isUsed && !w.opensVolumes(s) {
+			w.delete(secretTable, s)
+			continue
+		}
+		s = proto.CloneOf(s)
+		s.External, s.ExpiresAt = false, nil
+		w.put(secretTable, s)
+	}
+	return nil
+}
+
+// usesSecret reports whether a stack has, is about to get, or may automatically return to a value of a secret. The
+// secret's owner is the stack itself, or "" for the cluster. users is the result of SecretUsers.
+func (v View) usesSecret(users map[string][]string, stack, owner, name string) bool {
+	if v.Webhook(stack+"/"+name).GetSecret() == SecretID(owner, name) {
+		return true
+	}
+	return slices.ContainsFunc(v.SecretValues(owner, name), func(s *api.SecretValue) bool {
+		declares := func(r *api.Release) bool {
+			isInEffect := r.Outcome == "" || r.Number == v.Stack(stack).GetStableRelease()
+			return isInEffect && spec.Find(r.Spec.GetSecrets(), name).GetDigest() == s.Digest
+		}
+		has := func(id string) bool { return v.Service(id).Stack == stack }
+		return slices.ContainsFunc(v.Releases(stack), declares) || slices.ContainsFunc(users[s.Digest], has)
+	})
+}
