@@ -42,6 +42,9 @@ var volumeFunc = &Func{
 			Doc: `With "one", all tasks that mount it run on one node and see the same files. With "per_node", each ` +
 				"node has its own copy. None means one copy if several services mount it, and otherwise a copy on " +
 				"each node, with a warning if there are several replicas."},
+		{Name: "renamed_from", Kind: textKind, Default: "None", PerTask: true,
+			Doc: "Its previous name in this stack. It keeps that volume's data and backups; if only the new name " +
+				"includes task.slot, slot 1 gets them. It has no effect if the cluster has no such volume."},
 	},
 	Example: `data = volume("influx-data")`,
 	build: func(c *call) (starlark.Value, error) {
@@ -52,6 +55,10 @@ var volumeFunc = &Func{
 		}
 		if err := spec.CheckFormerly(v); err != nil {
 			c.errorf("formerly", "%v", err)
+		}
+		v.RenamedFrom = c.str("renamed_from")
+		if err := spec.CheckRenamedFrom(v); err != nil {
+			c.errorf("renamed_from", "%v", err)
 		}
 		c.steadyName("name", v.Name)
 		if v.External && v.OnRemove == api.OnRemoveDelete {

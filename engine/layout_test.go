@@ -109,7 +109,8 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/schedule", "internal/spelling",
 		"engine/volume/place", "engine/volume",
 	},
-	"engine/volume/place": {"engine/api", "engine/api/volumeorders", "engine/spec", "engine/state"},
+	"engine/volume/rename": {"engine/api", "engine/spec", "engine/state"},
+	"engine/volume/place":  {"engine/api", "engine/api/volumeorders", "engine/spec", "engine/state"},
 
 	"engine/security/access": {"engine/api", "engine/spec", "engine/state", "engine/security/ca"},
 	"engine/security/audit":  {"engine/api", "engine/state", "engine/security/ca"},
@@ -197,7 +198,7 @@ var may = map[string][]string{
 	},
 
 	"engine/simulate": {
-		"engine/volume/volumesnapshot", "engine/control/scale",
+		"engine/volume/volumesnapshot", "engine/control/scale", "engine/volume/rename",
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/schedule",
 		"engine/control", "engine/control/status", "engine/monitor/alert", "engine/monitor/event",
 		"engine/monitor/webhook", "engine/volume", "engine/volume/operation", "engine/api/volumeorders",
@@ -229,6 +230,7 @@ var may = map[string][]string{
 		"engine/security/confine", "engine/security/grants", "engine/security/outbound",
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/simulate",
 		"engine/security/seal", "engine/security/sops", "engine/volume/place", "internal/spelling",
+		"engine/volume/rename",
 	},
 	"engine/control/console": {"engine/api", "engine/api/volumeop", "engine/spec", "engine/state", "engine/schedule"},
 	"engine/control/rotate": {
@@ -412,6 +414,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/schedule":              nil,
 	"engine/volume/volumesnapshot": nil,
 	"engine/control/status":        nil,
+	"engine/volume/rename":         nil,
 	"engine/volume/place":          nil,
 	"engine/control/data.go":       nil,
 	"engine/control/next_start.go": nil,

@@ -68,7 +68,7 @@ func (e *Engine) handlers() {
 		Enroll: enroll, Engines: e.Member, NodeID: e.id, Tunnels: tunnels, Metrics: exporter.Text,
 		Notify: notify, Condition: e.Member.Condition, Images: e.images, Logger: e.cfg.Logger,
 		Followed: e.dispatcher.Followed, Scaling: e.scaling.Describe, NoteEntered: e.scaling.NoteEntered,
-	}, compression, onlyLarge, audited, limited,
+	}, compression, onlyLarge, audited, limited, connect.WithInterceptors(clusterapi.ResolveVolumes(e.store.View)),
 		connect.WithInterceptors(clusterapi.Worded{}, clusterapi.NameEngines(e.store.View))))
 	anywhere := &leaderproxy.Forwarder{
 		Local: e.checked(mux), Leads: e.serving.Load, Leader: e.Member.OtherLeader, Why: e.Member.WhyNoLeader,

@@ -3347,16 +3347,17 @@ func (x *ListVolumesResponse) GetSilent() map[string]string {
 
 // VolumeStatus is a volume on one node.
 type VolumeStatus struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`            // stack/name
-	Node    string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`        // name
-	Runtime string                 `protobuf:"bytes,3,opt,name=runtime,proto3" json:"runtime,omitempty"`  // docker | process
-	Place   string                 `protobuf:"bytes,4,opt,name=place,proto3" json:"place,omitempty"`      // Docker's name of the volume, or its directory; empty: its node didn't answer
-	Slots   []string               `protobuf:"bytes,5,rep,name=slots,proto3" json:"slots,omitempty"`      // declared slots that use it
-	Row     *Volume                `protobuf:"bytes,6,opt,name=row,proto3" json:"row,omitempty"`          // unset: the cluster doesn't record volumes yet
-	Size    *uint64                `protobuf:"varint,7,opt,name=size,proto3,oneof" json:"size,omitempty"` // bytes on the disk; unset: unknown
-	Problem string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`  // why tasks can't use it; empty: they can
-	Advice  string                 `protobuf:"bytes,9,opt,name=advice,proto3" json:"advice,omitempty"`    // the commands that resolve the problem
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                                 // stack/name
+	RenamedTo string                 `protobuf:"bytes,15,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // stack/name, if the volume has another name now than in its id
+	Node      string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`                             // name
+	Runtime   string                 `protobuf:"bytes,3,opt,name=runtime,proto3" json:"runtime,omitempty"`                       // docker | process
+	Place     string                 `protobuf:"bytes,4,opt,name=place,proto3" json:"place,omitempty"`                           // Docker's name of the volume, or its directory; empty: its node didn't answer
+	Slots     []string               `protobuf:"bytes,5,rep,name=slots,proto3" json:"slots,omitempty"`                           // declared slots that use it
+	Row       *Volume                `protobuf:"bytes,6,opt,name=row,proto3" json:"row,omitempty"`                               // unset: the cluster doesn't record volumes yet
+	Size      *uint64                `protobuf:"varint,7,opt,name=size,proto3,oneof" json:"size,omitempty"`                      // bytes on the disk; unset: unknown
+	Problem   string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`                       // why tasks can't use it; empty: they can
+	Advice    string                 `protobuf:"bytes,9,opt,name=advice,proto3" json:"advice,omitempty"`                         // the commands that resolve the problem
 	// Empty without a row; else: ok | new | missing | unowned | outdated | split | unreachable | stranded | trash
 	Condition     string `protobuf:"bytes,10,opt,name=condition,proto3" json:"condition,omitempty"`
 	Unpinned      bool   `protobuf:"varint,11,opt,name=unpinned,proto3" json:"unpinned,omitempty"` // its stack declares it as the same on every node, so it never has to move
@@ -3400,6 +3401,13 @@ func (*VolumeStatus) Descriptor() ([]byte, []int) {
 func (x *VolumeStatus) GetId() string {
 	if x != nil {
 		return x.Id
+	}
+	return ""
+}
+
+func (x *VolumeStatus) GetRenamedTo() string {
+	if x != nil {
+		return x.RenamedTo
 	}
 	return ""
 }
@@ -3547,6 +3555,66 @@ func (x *RemoveVolumeRequest) GetNode() string {
 	return ""
 }
 
+type RenameVolumeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`    // stack/name
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`        // the new one, without the stack
+	Replace       bool                   `protobuf:"varint,3,opt,name=replace,proto3" json:"replace,omitempty"` // a volume that has this name goes to the trash
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenameVolumeRequest) Reset() {
+	*x = RenameVolumeRequest{}
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenameVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenameVolumeRequest) ProtoMessage() {}
+
+func (x *RenameVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenameVolumeRequest.ProtoReflect.Descriptor instead.
+func (*RenameVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *RenameVolumeRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *RenameVolumeRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RenameVolumeRequest) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
 type RemoveVolumeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`         // names of the nodes where it was removed
@@ -3559,7 +3627,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3571,7 +3639,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3584,7 +3652,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RemoveVolumeResponse) GetNodes() []string {
@@ -3629,7 +3697,7 @@ type VolumeRequest struct {
 
 func (x *VolumeRequest) Reset() {
 	*x = VolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3641,7 +3709,7 @@ func (x *VolumeRequest) String() string {
 func (*VolumeRequest) ProtoMessage() {}
 
 func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3654,7 +3722,7 @@ func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRequest.ProtoReflect.Descriptor instead.
 func (*VolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *VolumeRequest) GetVolume() string {
@@ -3702,7 +3770,7 @@ type VolumeResponse struct {
 
 func (x *VolumeResponse) Reset() {
 	*x = VolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3714,7 +3782,7 @@ func (x *VolumeResponse) String() string {
 func (*VolumeResponse) ProtoMessage() {}
 
 func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3727,7 +3795,7 @@ func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeResponse.ProtoReflect.Descriptor instead.
 func (*VolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VolumeResponse) GetVolumes() []*Volume {
@@ -3756,7 +3824,7 @@ type MoveVolumeRequest struct {
 
 func (x *MoveVolumeRequest) Reset() {
 	*x = MoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3768,7 +3836,7 @@ func (x *MoveVolumeRequest) String() string {
 func (*MoveVolumeRequest) ProtoMessage() {}
 
 func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3781,7 +3849,7 @@ func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*MoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *MoveVolumeRequest) GetVolume() string {
@@ -3826,7 +3894,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3838,7 +3906,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3851,7 +3919,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *VolumeMove) GetOperation() string {
@@ -3908,7 +3976,7 @@ type RestoreVolumeRequest struct {
 
 func (x *RestoreVolumeRequest) Reset() {
 	*x = RestoreVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3920,7 +3988,7 @@ func (x *RestoreVolumeRequest) String() string {
 func (*RestoreVolumeRequest) ProtoMessage() {}
 
 func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3933,7 +4001,7 @@ func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RestoreVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RestoreVolumeRequest) GetVolume() string {
@@ -4004,7 +4072,7 @@ type VolumeRestore struct {
 
 func (x *VolumeRestore) Reset() {
 	*x = VolumeRestore{}
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4016,7 +4084,7 @@ func (x *VolumeRestore) String() string {
 func (*VolumeRestore) ProtoMessage() {}
 
 func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4029,7 +4097,7 @@ func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRestore.ProtoReflect.Descriptor instead.
 func (*VolumeRestore) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *VolumeRestore) GetMove() *VolumeMove {
@@ -4068,7 +4136,7 @@ type RestoredVolume struct {
 
 func (x *RestoredVolume) Reset() {
 	*x = RestoredVolume{}
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4080,7 +4148,7 @@ func (x *RestoredVolume) String() string {
 func (*RestoredVolume) ProtoMessage() {}
 
 func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4093,7 +4161,7 @@ func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredVolume.ProtoReflect.Descriptor instead.
 func (*RestoredVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RestoredVolume) GetId() string {
@@ -4140,7 +4208,7 @@ type WatchVolumeOperationRequest struct {
 
 func (x *WatchVolumeOperationRequest) Reset() {
 	*x = WatchVolumeOperationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4152,7 +4220,7 @@ func (x *WatchVolumeOperationRequest) String() string {
 func (*WatchVolumeOperationRequest) ProtoMessage() {}
 
 func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4165,7 +4233,7 @@ func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchVolumeOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchVolumeOperationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *WatchVolumeOperationRequest) GetOperation() string {
@@ -4189,7 +4257,7 @@ type VolumeOperationStatus struct {
 
 func (x *VolumeOperationStatus) Reset() {
 	*x = VolumeOperationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4201,7 +4269,7 @@ func (x *VolumeOperationStatus) String() string {
 func (*VolumeOperationStatus) ProtoMessage() {}
 
 func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4214,7 +4282,7 @@ func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperationStatus.ProtoReflect.Descriptor instead.
 func (*VolumeOperationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *VolumeOperationStatus) GetVolumes() []*Volume {
@@ -4261,7 +4329,7 @@ type InspectServiceRequest struct {
 
 func (x *InspectServiceRequest) Reset() {
 	*x = InspectServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4273,7 +4341,7 @@ func (x *InspectServiceRequest) String() string {
 func (*InspectServiceRequest) ProtoMessage() {}
 
 func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4286,7 +4354,7 @@ func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceRequest.ProtoReflect.Descriptor instead.
 func (*InspectServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *InspectServiceRequest) GetService() string {
@@ -4312,7 +4380,7 @@ type InspectServiceResponse struct {
 
 func (x *InspectServiceResponse) Reset() {
 	*x = InspectServiceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4324,7 +4392,7 @@ func (x *InspectServiceResponse) String() string {
 func (*InspectServiceResponse) ProtoMessage() {}
 
 func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4337,7 +4405,7 @@ func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceResponse.ProtoReflect.Descriptor instead.
 func (*InspectServiceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *InspectServiceResponse) GetService() *Service {
@@ -4400,7 +4468,7 @@ type SetStackRequest struct {
 
 func (x *SetStackRequest) Reset() {
 	*x = SetStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4412,7 +4480,7 @@ func (x *SetStackRequest) String() string {
 func (*SetStackRequest) ProtoMessage() {}
 
 func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4425,7 +4493,7 @@ func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackRequest.ProtoReflect.Descriptor instead.
 func (*SetStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetStackRequest) GetName() string {
@@ -4458,7 +4526,7 @@ type SetStackResponse struct {
 
 func (x *SetStackResponse) Reset() {
 	*x = SetStackResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4470,7 +4538,7 @@ func (x *SetStackResponse) String() string {
 func (*SetStackResponse) ProtoMessage() {}
 
 func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4483,7 +4551,7 @@ func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackResponse.ProtoReflect.Descriptor instead.
 func (*SetStackResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SetStackResponse) GetWarnings() []string {
@@ -4508,7 +4576,7 @@ type RollbackStackRequest struct {
 
 func (x *RollbackStackRequest) Reset() {
 	*x = RollbackStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4588,7 @@ func (x *RollbackStackRequest) String() string {
 func (*RollbackStackRequest) ProtoMessage() {}
 
 func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4601,7 @@ func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RollbackStackRequest) GetStack() string {
@@ -4583,7 +4651,7 @@ type ScaleServiceRequest struct {
 
 func (x *ScaleServiceRequest) Reset() {
 	*x = ScaleServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4595,7 +4663,7 @@ func (x *ScaleServiceRequest) String() string {
 func (*ScaleServiceRequest) ProtoMessage() {}
 
 func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4608,7 +4676,7 @@ func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleServiceRequest.ProtoReflect.Descriptor instead.
 func (*ScaleServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ScaleServiceRequest) GetService() string {
@@ -4649,7 +4717,7 @@ type GetScalingRequest struct {
 
 func (x *GetScalingRequest) Reset() {
 	*x = GetScalingRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4661,7 +4729,7 @@ func (x *GetScalingRequest) String() string {
 func (*GetScalingRequest) ProtoMessage() {}
 
 func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4674,7 +4742,7 @@ func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingRequest.ProtoReflect.Descriptor instead.
 func (*GetScalingRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GetScalingRequest) GetService() string {
@@ -4708,7 +4776,7 @@ type GetScalingResponse struct {
 
 func (x *GetScalingResponse) Reset() {
 	*x = GetScalingResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4720,7 +4788,7 @@ func (x *GetScalingResponse) String() string {
 func (*GetScalingResponse) ProtoMessage() {}
 
 func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4733,7 +4801,7 @@ func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingResponse.ProtoReflect.Descriptor instead.
 func (*GetScalingResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GetScalingResponse) GetSpec() *AutoscaleSpec {
@@ -4808,7 +4876,7 @@ type RestartServiceRequest struct {
 
 func (x *RestartServiceRequest) Reset() {
 	*x = RestartServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4820,7 +4888,7 @@ func (x *RestartServiceRequest) String() string {
 func (*RestartServiceRequest) ProtoMessage() {}
 
 func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4833,7 +4901,7 @@ func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartServiceRequest.ProtoReflect.Descriptor instead.
 func (*RestartServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RestartServiceRequest) GetService() string {
@@ -4856,7 +4924,7 @@ type RollbackServiceRequest struct {
 
 func (x *RollbackServiceRequest) Reset() {
 	*x = RollbackServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4868,7 +4936,7 @@ func (x *RollbackServiceRequest) String() string {
 func (*RollbackServiceRequest) ProtoMessage() {}
 
 func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4881,7 +4949,7 @@ func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackServiceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RollbackServiceRequest) GetService() string {
@@ -4915,7 +4983,7 @@ type RemoveServiceRequest struct {
 
 func (x *RemoveServiceRequest) Reset() {
 	*x = RemoveServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4927,7 +4995,7 @@ func (x *RemoveServiceRequest) String() string {
 func (*RemoveServiceRequest) ProtoMessage() {}
 
 func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4940,7 +5008,7 @@ func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RemoveServiceRequest) GetService() string {
@@ -4968,7 +5036,7 @@ type SignalRolloutRequest struct {
 
 func (x *SignalRolloutRequest) Reset() {
 	*x = SignalRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4980,7 +5048,7 @@ func (x *SignalRolloutRequest) String() string {
 func (*SignalRolloutRequest) ProtoMessage() {}
 
 func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4993,7 +5061,7 @@ func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutRequest.ProtoReflect.Descriptor instead.
 func (*SignalRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SignalRolloutRequest) GetService() string {
@@ -5026,7 +5094,7 @@ type SignalRolloutResponse struct {
 
 func (x *SignalRolloutResponse) Reset() {
 	*x = SignalRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5038,7 +5106,7 @@ func (x *SignalRolloutResponse) String() string {
 func (*SignalRolloutResponse) ProtoMessage() {}
 
 func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5051,7 +5119,7 @@ func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutResponse.ProtoReflect.Descriptor instead.
 func (*SignalRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SignalRolloutResponse) GetFull() bool {
@@ -5071,7 +5139,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5083,7 +5151,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5096,7 +5164,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListJobsRequest) GetStack() string {
@@ -5122,7 +5190,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5134,7 +5202,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5147,7 +5215,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListJobsResponse) GetJobs() []*JobStatus {
@@ -5173,7 +5241,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5185,7 +5253,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5198,7 +5266,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *JobStatus) GetId() string {
@@ -5260,7 +5328,7 @@ type RunJobRequest struct {
 
 func (x *RunJobRequest) Reset() {
 	*x = RunJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5272,7 +5340,7 @@ func (x *RunJobRequest) String() string {
 func (*RunJobRequest) ProtoMessage() {}
 
 func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5285,7 +5353,7 @@ func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobRequest.ProtoReflect.Descriptor instead.
 func (*RunJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RunJobRequest) GetJob() string {
@@ -5311,7 +5379,7 @@ type RunJobResponse struct {
 
 func (x *RunJobResponse) Reset() {
 	*x = RunJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5323,7 +5391,7 @@ func (x *RunJobResponse) String() string {
 func (*RunJobResponse) ProtoMessage() {}
 
 func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5336,7 +5404,7 @@ func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobResponse.ProtoReflect.Descriptor instead.
 func (*RunJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RunJobResponse) GetNumber() uint64 {
@@ -5355,7 +5423,7 @@ type CancelJobRequest struct {
 
 func (x *CancelJobRequest) Reset() {
 	*x = CancelJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5367,7 +5435,7 @@ func (x *CancelJobRequest) String() string {
 func (*CancelJobRequest) ProtoMessage() {}
 
 func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5380,7 +5448,7 @@ func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobRequest.ProtoReflect.Descriptor instead.
 func (*CancelJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CancelJobRequest) GetJob() string {
@@ -5399,7 +5467,7 @@ type CancelJobResponse struct {
 
 func (x *CancelJobResponse) Reset() {
 	*x = CancelJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5411,7 +5479,7 @@ func (x *CancelJobResponse) String() string {
 func (*CancelJobResponse) ProtoMessage() {}
 
 func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5424,7 +5492,7 @@ func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobResponse.ProtoReflect.Descriptor instead.
 func (*CancelJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CancelJobResponse) GetNumber() uint64 {
@@ -5443,7 +5511,7 @@ type WatchRolloutRequest struct {
 
 func (x *WatchRolloutRequest) Reset() {
 	*x = WatchRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5455,7 +5523,7 @@ func (x *WatchRolloutRequest) String() string {
 func (*WatchRolloutRequest) ProtoMessage() {}
 
 func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5468,7 +5536,7 @@ func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRolloutRequest.ProtoReflect.Descriptor instead.
 func (*WatchRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *WatchRolloutRequest) GetService() string {
@@ -5498,7 +5566,7 @@ type RolloutStatus struct {
 
 func (x *RolloutStatus) Reset() {
 	*x = RolloutStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5510,7 +5578,7 @@ func (x *RolloutStatus) String() string {
 func (*RolloutStatus) ProtoMessage() {}
 
 func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5523,7 +5591,7 @@ func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutStatus.ProtoReflect.Descriptor instead.
 func (*RolloutStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RolloutStatus) GetService() string {
@@ -5621,7 +5689,7 @@ type TrafficSplit struct {
 
 func (x *TrafficSplit) Reset() {
 	*x = TrafficSplit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5633,7 +5701,7 @@ func (x *TrafficSplit) String() string {
 func (*TrafficSplit) ProtoMessage() {}
 
 func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5646,7 +5714,7 @@ func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSplit.ProtoReflect.Descriptor instead.
 func (*TrafficSplit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *TrafficSplit) GetSteered() bool {
@@ -5700,7 +5768,7 @@ type PreviewRolloutRequest struct {
 
 func (x *PreviewRolloutRequest) Reset() {
 	*x = PreviewRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5712,7 +5780,7 @@ func (x *PreviewRolloutRequest) String() string {
 func (*PreviewRolloutRequest) ProtoMessage() {}
 
 func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5725,7 +5793,7 @@ func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PreviewRolloutRequest) GetService() string {
@@ -5754,7 +5822,7 @@ type PreviewRolloutResponse struct {
 
 func (x *PreviewRolloutResponse) Reset() {
 	*x = PreviewRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5766,7 +5834,7 @@ func (x *PreviewRolloutResponse) String() string {
 func (*PreviewRolloutResponse) ProtoMessage() {}
 
 func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5779,7 +5847,7 @@ func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PreviewRolloutResponse) GetRollout() string {
@@ -5841,7 +5909,7 @@ type SlotStatus struct {
 
 func (x *SlotStatus) Reset() {
 	*x = SlotStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5853,7 +5921,7 @@ func (x *SlotStatus) String() string {
 func (*SlotStatus) ProtoMessage() {}
 
 func (x *SlotStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5866,7 +5934,7 @@ func (x *SlotStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotStatus.ProtoReflect.Descriptor instead.
 func (*SlotStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SlotStatus) GetId() string {
@@ -5942,7 +6010,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5954,7 +6022,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5967,7 +6035,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Signal) GetName() string {
@@ -6002,7 +6070,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6014,7 +6082,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6027,7 +6095,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *LogsRequest) GetStack() string {
@@ -6109,7 +6177,7 @@ type SetLogArchiveRequest struct {
 
 func (x *SetLogArchiveRequest) Reset() {
 	*x = SetLogArchiveRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6121,7 +6189,7 @@ func (x *SetLogArchiveRequest) String() string {
 func (*SetLogArchiveRequest) ProtoMessage() {}
 
 func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6134,7 +6202,7 @@ func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveRequest.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SetLogArchiveRequest) GetSize() uint64 {
@@ -6152,7 +6220,7 @@ type SetLogArchiveResponse struct {
 
 func (x *SetLogArchiveResponse) Reset() {
 	*x = SetLogArchiveResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6164,7 +6232,7 @@ func (x *SetLogArchiveResponse) String() string {
 func (*SetLogArchiveResponse) ProtoMessage() {}
 
 func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6177,7 +6245,7 @@ func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveResponse.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 type PreviewLossRequest struct {
@@ -6189,7 +6257,7 @@ type PreviewLossRequest struct {
 
 func (x *PreviewLossRequest) Reset() {
 	*x = PreviewLossRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6201,7 +6269,7 @@ func (x *PreviewLossRequest) String() string {
 func (*PreviewLossRequest) ProtoMessage() {}
 
 func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6214,7 +6282,7 @@ func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossRequest.ProtoReflect.Descriptor instead.
 func (*PreviewLossRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PreviewLossRequest) GetNode() string {
@@ -6235,7 +6303,7 @@ type PreviewLossResponse struct {
 
 func (x *PreviewLossResponse) Reset() {
 	*x = PreviewLossResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6247,7 +6315,7 @@ func (x *PreviewLossResponse) String() string {
 func (*PreviewLossResponse) ProtoMessage() {}
 
 func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6260,7 +6328,7 @@ func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossResponse.ProtoReflect.Descriptor instead.
 func (*PreviewLossResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PreviewLossResponse) GetTasks() []*PlannedTask {
@@ -6293,7 +6361,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6305,7 +6373,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6318,7 +6386,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -6344,7 +6412,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6356,7 +6424,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6369,7 +6437,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Explanation) GetService() string {
@@ -6425,7 +6493,7 @@ type DependencyStatus struct {
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6437,7 +6505,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6450,7 +6518,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -6488,7 +6556,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6500,7 +6568,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6513,7 +6581,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -6562,7 +6630,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6574,7 +6642,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6587,7 +6655,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -6614,7 +6682,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6626,7 +6694,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6639,7 +6707,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -6668,7 +6736,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6680,7 +6748,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6693,7 +6761,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -6733,7 +6801,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6745,7 +6813,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6758,7 +6826,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -6777,7 +6845,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6789,7 +6857,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6802,7 +6870,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -6826,7 +6894,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6838,7 +6906,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6851,7 +6919,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -6904,7 +6972,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6916,7 +6984,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6929,7 +6997,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -6963,7 +7031,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6975,7 +7043,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6988,7 +7056,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -7028,7 +7096,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7040,7 +7108,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7053,7 +7121,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -7158,7 +7226,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7170,7 +7238,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7183,7 +7251,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -7217,7 +7285,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7229,7 +7297,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7242,7 +7310,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -7267,7 +7335,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7279,7 +7347,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7292,7 +7360,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 type ListSecretsResponse struct {
@@ -7304,7 +7372,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7316,7 +7384,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7329,7 +7397,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -7348,7 +7416,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7360,7 +7428,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7373,7 +7441,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -7392,7 +7460,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7404,7 +7472,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7417,7 +7485,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -7437,7 +7505,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7449,7 +7517,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7462,7 +7530,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -7488,7 +7556,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7500,7 +7568,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7513,7 +7581,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RemoveSecretResponse) GetNote() string {
@@ -7538,7 +7606,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7550,7 +7618,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7563,7 +7631,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -7612,7 +7680,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7624,7 +7692,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7637,7 +7705,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -7671,7 +7739,7 @@ type StartSecretRotationRequest struct {
 
 func (x *StartSecretRotationRequest) Reset() {
 	*x = StartSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7683,7 +7751,7 @@ func (x *StartSecretRotationRequest) String() string {
 func (*StartSecretRotationRequest) ProtoMessage() {}
 
 func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7696,7 +7764,7 @@ func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *StartSecretRotationRequest) GetName() string {
@@ -7722,7 +7790,7 @@ type StartSecretRotationResponse struct {
 
 func (x *StartSecretRotationResponse) Reset() {
 	*x = StartSecretRotationResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7734,7 +7802,7 @@ func (x *StartSecretRotationResponse) String() string {
 func (*StartSecretRotationResponse) ProtoMessage() {}
 
 func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7747,7 +7815,7 @@ func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationResponse.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *StartSecretRotationResponse) GetRotation() *SecretRotation {
@@ -7766,7 +7834,7 @@ type WatchSecretRotationRequest struct {
 
 func (x *WatchSecretRotationRequest) Reset() {
 	*x = WatchSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7778,7 +7846,7 @@ func (x *WatchSecretRotationRequest) String() string {
 func (*WatchSecretRotationRequest) ProtoMessage() {}
 
 func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7791,7 +7859,7 @@ func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*WatchSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *WatchSecretRotationRequest) GetName() string {
@@ -7811,7 +7879,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7823,7 +7891,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7836,7 +7904,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SecretRotationStatus) GetRotation() *SecretRotation {
@@ -7862,7 +7930,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7874,7 +7942,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7887,7 +7955,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -7908,7 +7976,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7920,7 +7988,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7933,7 +8001,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -7970,7 +8038,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7982,7 +8050,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7995,7 +8063,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -8042,7 +8110,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8054,7 +8122,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8067,7 +8135,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -8088,7 +8156,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8100,7 +8168,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8113,7 +8181,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -8145,7 +8213,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8157,7 +8225,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8170,7 +8238,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 type RebalanceRequest struct {
@@ -8183,7 +8251,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8195,7 +8263,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8208,7 +8276,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -8235,7 +8303,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8247,7 +8315,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8260,7 +8328,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -8291,7 +8359,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8303,7 +8371,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8316,7 +8384,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Move) GetTaskId() string {
@@ -8365,7 +8433,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8377,7 +8445,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8390,7 +8458,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -8425,7 +8493,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8437,7 +8505,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8450,7 +8518,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -8489,7 +8557,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8501,7 +8569,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8514,7 +8582,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -8574,7 +8642,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8586,7 +8654,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8599,7 +8667,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 type RotateCAResponse struct {
@@ -8610,7 +8678,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8622,7 +8690,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8635,7 +8703,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 type AutolockRequest struct {
@@ -8648,7 +8716,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8660,7 +8728,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8673,7 +8741,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -8699,7 +8767,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8711,7 +8779,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8724,7 +8792,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -8742,7 +8810,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8754,7 +8822,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8767,7 +8835,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 type UnlockKeyResponse struct {
@@ -8779,7 +8847,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8791,7 +8859,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8804,7 +8872,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -8827,7 +8895,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8839,7 +8907,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8852,7 +8920,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -8904,7 +8972,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8916,7 +8984,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8929,7 +8997,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -8982,7 +9050,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8994,7 +9062,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9007,7 +9075,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -9025,7 +9093,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9037,7 +9105,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9050,7 +9118,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -9104,7 +9172,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9116,7 +9184,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9129,7 +9197,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -9147,7 +9215,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9159,7 +9227,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9172,7 +9240,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 type RenewOperatorRequest struct {
@@ -9184,7 +9252,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9196,7 +9264,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9209,7 +9277,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -9236,7 +9304,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9248,7 +9316,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9261,7 +9329,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -9337,7 +9405,7 @@ type ChangeAllowanceRequest struct {
 
 func (x *ChangeAllowanceRequest) Reset() {
 	*x = ChangeAllowanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9349,7 +9417,7 @@ func (x *ChangeAllowanceRequest) String() string {
 func (*ChangeAllowanceRequest) ProtoMessage() {}
 
 func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9362,7 +9430,7 @@ func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAllowanceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeAllowanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ChangeAllowanceRequest) GetHolder() string {
@@ -9429,7 +9497,7 @@ type ListAllowancesRequest struct {
 
 func (x *ListAllowancesRequest) Reset() {
 	*x = ListAllowancesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9441,7 +9509,7 @@ func (x *ListAllowancesRequest) String() string {
 func (*ListAllowancesRequest) ProtoMessage() {}
 
 func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9454,7 +9522,7 @@ func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesRequest.ProtoReflect.Descriptor instead.
 func (*ListAllowancesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 type ListAllowancesResponse struct {
@@ -9466,7 +9534,7 @@ type ListAllowancesResponse struct {
 
 func (x *ListAllowancesResponse) Reset() {
 	*x = ListAllowancesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9478,7 +9546,7 @@ func (x *ListAllowancesResponse) String() string {
 func (*ListAllowancesResponse) ProtoMessage() {}
 
 func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9491,7 +9559,7 @@ func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesResponse.ProtoReflect.Descriptor instead.
 func (*ListAllowancesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListAllowancesResponse) GetAllowances() []*Allowance {
@@ -9511,7 +9579,7 @@ type PutCiRuleRequest struct {
 
 func (x *PutCiRuleRequest) Reset() {
 	*x = PutCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9523,7 +9591,7 @@ func (x *PutCiRuleRequest) String() string {
 func (*PutCiRuleRequest) ProtoMessage() {}
 
 func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9536,7 +9604,7 @@ func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*PutCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *PutCiRuleRequest) GetRule() *CiRule {
@@ -9561,7 +9629,7 @@ type ListCiRulesRequest struct {
 
 func (x *ListCiRulesRequest) Reset() {
 	*x = ListCiRulesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9573,7 +9641,7 @@ func (x *ListCiRulesRequest) String() string {
 func (*ListCiRulesRequest) ProtoMessage() {}
 
 func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9586,7 +9654,7 @@ func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListCiRulesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 type ListCiRulesResponse struct {
@@ -9598,7 +9666,7 @@ type ListCiRulesResponse struct {
 
 func (x *ListCiRulesResponse) Reset() {
 	*x = ListCiRulesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9610,7 +9678,7 @@ func (x *ListCiRulesResponse) String() string {
 func (*ListCiRulesResponse) ProtoMessage() {}
 
 func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9623,7 +9691,7 @@ func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListCiRulesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListCiRulesResponse) GetRules() []*CiRule {
@@ -9642,7 +9710,7 @@ type DeleteCiRuleRequest struct {
 
 func (x *DeleteCiRuleRequest) Reset() {
 	*x = DeleteCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9654,7 +9722,7 @@ func (x *DeleteCiRuleRequest) String() string {
 func (*DeleteCiRuleRequest) ProtoMessage() {}
 
 func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9667,7 +9735,7 @@ func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *DeleteCiRuleRequest) GetName() string {
@@ -9685,7 +9753,7 @@ type DeleteCiRuleResponse struct {
 
 func (x *DeleteCiRuleResponse) Reset() {
 	*x = DeleteCiRuleResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9697,7 +9765,7 @@ func (x *DeleteCiRuleResponse) String() string {
 func (*DeleteCiRuleResponse) ProtoMessage() {}
 
 func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9710,7 +9778,7 @@ func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 type ListOperatorsRequest struct {
@@ -9721,7 +9789,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9733,7 +9801,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9746,7 +9814,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 type ListOperatorsResponse struct {
@@ -9758,7 +9826,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9770,7 +9838,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9783,7 +9851,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -9802,7 +9870,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9814,7 +9882,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9827,7 +9895,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -9845,7 +9913,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9857,7 +9925,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9870,7 +9938,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 type BackupRequest struct {
@@ -9881,7 +9949,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9893,7 +9961,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9906,7 +9974,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 type BackupChunk struct {
@@ -9918,7 +9986,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9930,7 +9998,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9943,7 +10011,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -9961,7 +10029,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9973,7 +10041,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9986,7 +10054,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 type ListRoutesResponse struct {
@@ -9998,7 +10066,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10010,7 +10078,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10023,7 +10091,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -10051,7 +10119,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10063,7 +10131,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10076,7 +10144,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -10159,7 +10227,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10171,7 +10239,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10184,7 +10252,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -10259,7 +10327,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10271,7 +10339,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10284,7 +10352,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -10302,7 +10370,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10314,7 +10382,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10327,7 +10395,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 type RenewRouteRequest struct {
@@ -10339,7 +10407,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10351,7 +10419,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10364,7 +10432,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -10382,7 +10450,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10394,7 +10462,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10407,7 +10475,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 type AuditRequest struct {
@@ -10420,7 +10488,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10432,7 +10500,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10445,7 +10513,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -10471,7 +10539,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10483,7 +10551,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10496,7 +10564,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -10521,7 +10589,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10533,7 +10601,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10546,7 +10614,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -10606,7 +10674,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10618,7 +10686,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10631,7 +10699,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 type ListWebhooksRequest struct {
@@ -10642,7 +10710,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10654,7 +10722,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10667,7 +10735,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 type ListWebhooksResponse struct {
@@ -10679,7 +10747,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10691,7 +10759,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10704,7 +10772,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -10723,7 +10791,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10735,7 +10803,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10748,7 +10816,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -10766,7 +10834,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10778,7 +10846,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10791,7 +10859,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 type TestWebhookRequest struct {
@@ -10803,7 +10871,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10815,7 +10883,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10828,7 +10896,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -10846,7 +10914,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10858,7 +10926,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10871,7 +10939,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 type SetMaintenanceRequest struct {
@@ -10886,7 +10954,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10898,7 +10966,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10911,7 +10979,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -10952,7 +11020,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10964,7 +11032,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10977,7 +11045,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -11002,7 +11070,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11014,7 +11082,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11027,7 +11095,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -11041,7 +11109,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11053,7 +11121,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11066,7 +11134,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -11106,7 +11174,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11118,7 +11186,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11131,7 +11199,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -11213,7 +11281,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11225,7 +11293,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11238,7 +11306,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -11257,7 +11325,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11269,7 +11337,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11282,7 +11350,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -11610,9 +11678,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06silent\x18\x02 \x03(\v2(.orch.v1.ListVolumesResponse.SilentEntryR\x06silent\x1a9\n" +
 	"\vSilentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xed\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8c\x03\n" +
 	"\fVolumeStatus\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
+	"\n" +
+	"renamed_to\x18\x0f \x01(\tR\trenamedTo\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
 	"\aruntime\x18\x03 \x01(\tR\aruntime\x12\x14\n" +
 	"\x05place\x18\x04 \x01(\tR\x05place\x12\x14\n" +
@@ -11630,7 +11700,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x05_size\"A\n" +
 	"\x13RemoveVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"\x96\x01\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"[\n" +
+	"\x13RenameVolumeRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\areplace\x18\x03 \x01(\bR\areplace\"\x96\x01\n" +
 	"\x14RemoveVolumeResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x120\n" +
 	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x18\n" +
@@ -12173,7 +12247,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\x96R\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\xfeR\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
@@ -12217,7 +12291,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\vPurgeVolume\x12\x16.orch.v1.VolumeRequest\x1a\x17.orch.v1.VolumeResponse\"\x1fҵ\x18\x1b\b\x04\x1a\x17\n" +
 	"\x05purge\x12\x0evolume $volume\x12_\n" +
 	"\vAdoptVolume\x12\x16.orch.v1.VolumeRequest\x1a\x17.orch.v1.VolumeResponse\"\x1fҵ\x18\x1b\b\x03\x1a\x17\n" +
-	"\x05adopt\x12\x0evolume $volume\x12e\n" +
+	"\x05adopt\x12\x0evolume $volume\x12f\n" +
+	"\fRenameVolume\x12\x1c.orch.v1.RenameVolumeRequest\x1a\x16.orch.v1.ApplyResponse\" ҵ\x18\x1c\b\x03\x1a\x18\n" +
+	"\x06rename\x12\x0evolume $volume\x12e\n" +
 	"\rAbandonVolume\x12\x16.orch.v1.VolumeRequest\x1a\x17.orch.v1.VolumeResponse\"#ҵ\x18\x1f\b\x03(\x01\x1a\x19\n" +
 	"\aabandon\x12\x0evolume $volume\x12I\n" +
 	"\x0ePlanVolumeMove\x12\x1a.orch.v1.MoveVolumeRequest\x1a\x13.orch.v1.VolumeMove\"\x06ҵ\x18\x02\b\x02\x12]\n" +
@@ -12378,7 +12454,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 192)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 193)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
@@ -12424,437 +12500,438 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*ListVolumesResponse)(nil),         // 41: orch.v1.ListVolumesResponse
 	(*VolumeStatus)(nil),                // 42: orch.v1.VolumeStatus
 	(*RemoveVolumeRequest)(nil),         // 43: orch.v1.RemoveVolumeRequest
-	(*RemoveVolumeResponse)(nil),        // 44: orch.v1.RemoveVolumeResponse
-	(*VolumeRequest)(nil),               // 45: orch.v1.VolumeRequest
-	(*VolumeResponse)(nil),              // 46: orch.v1.VolumeResponse
-	(*MoveVolumeRequest)(nil),           // 47: orch.v1.MoveVolumeRequest
-	(*VolumeMove)(nil),                  // 48: orch.v1.VolumeMove
-	(*RestoreVolumeRequest)(nil),        // 49: orch.v1.RestoreVolumeRequest
-	(*VolumeRestore)(nil),               // 50: orch.v1.VolumeRestore
-	(*RestoredVolume)(nil),              // 51: orch.v1.RestoredVolume
-	(*WatchVolumeOperationRequest)(nil), // 52: orch.v1.WatchVolumeOperationRequest
-	(*VolumeOperationStatus)(nil),       // 53: orch.v1.VolumeOperationStatus
-	(*InspectServiceRequest)(nil),       // 54: orch.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),      // 55: orch.v1.InspectServiceResponse
-	(*SetStackRequest)(nil),             // 56: orch.v1.SetStackRequest
-	(*SetStackResponse)(nil),            // 57: orch.v1.SetStackResponse
-	(*RollbackStackRequest)(nil),        // 58: orch.v1.RollbackStackRequest
-	(*ScaleServiceRequest)(nil),         // 59: orch.v1.ScaleServiceRequest
-	(*GetScalingRequest)(nil),           // 60: orch.v1.GetScalingRequest
-	(*GetScalingResponse)(nil),          // 61: orch.v1.GetScalingResponse
-	(*RestartServiceRequest)(nil),       // 62: orch.v1.RestartServiceRequest
-	(*RollbackServiceRequest)(nil),      // 63: orch.v1.RollbackServiceRequest
-	(*RemoveServiceRequest)(nil),        // 64: orch.v1.RemoveServiceRequest
-	(*SignalRolloutRequest)(nil),        // 65: orch.v1.SignalRolloutRequest
-	(*SignalRolloutResponse)(nil),       // 66: orch.v1.SignalRolloutResponse
-	(*ListJobsRequest)(nil),             // 67: orch.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),            // 68: orch.v1.ListJobsResponse
-	(*JobStatus)(nil),                   // 69: orch.v1.JobStatus
-	(*RunJobRequest)(nil),               // 70: orch.v1.RunJobRequest
-	(*RunJobResponse)(nil),              // 71: orch.v1.RunJobResponse
-	(*CancelJobRequest)(nil),            // 72: orch.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),           // 73: orch.v1.CancelJobResponse
-	(*WatchRolloutRequest)(nil),         // 74: orch.v1.WatchRolloutRequest
-	(*RolloutStatus)(nil),               // 75: orch.v1.RolloutStatus
-	(*TrafficSplit)(nil),                // 76: orch.v1.TrafficSplit
-	(*PreviewRolloutRequest)(nil),       // 77: orch.v1.PreviewRolloutRequest
-	(*PreviewRolloutResponse)(nil),      // 78: orch.v1.PreviewRolloutResponse
-	(*SlotStatus)(nil),                  // 79: orch.v1.SlotStatus
-	(*Signal)(nil),                      // 80: orch.v1.Signal
-	(*LogsRequest)(nil),                 // 81: orch.v1.LogsRequest
-	(*SetLogArchiveRequest)(nil),        // 82: orch.v1.SetLogArchiveRequest
-	(*SetLogArchiveResponse)(nil),       // 83: orch.v1.SetLogArchiveResponse
-	(*PreviewLossRequest)(nil),          // 84: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),         // 85: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),              // 86: orch.v1.ExplainRequest
-	(*Explanation)(nil),                 // 87: orch.v1.Explanation
-	(*DependencyStatus)(nil),            // 88: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),             // 89: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                     // 90: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),          // 91: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),         // 92: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),          // 93: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),         // 94: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                // 95: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),        // 96: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),               // 97: orch.v1.EventsRequest
-	(*Event)(nil),                       // 98: orch.v1.Event
-	(*PutSecretRequest)(nil),            // 99: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),           // 100: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),          // 101: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),         // 102: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),         // 103: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),        // 104: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),         // 105: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),        // 106: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),         // 107: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),        // 108: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),  // 109: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil), // 110: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),  // 111: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),        // 112: orch.v1.SecretRotationStatus
-	(*InspectNodeRequest)(nil),          // 113: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),         // 114: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),           // 115: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),          // 116: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),           // 117: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),          // 118: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),            // 119: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 120: orch.v1.RebalanceResponse
-	(*Move)(nil),                        // 121: orch.v1.Move
-	(*CreateTokenRequest)(nil),          // 122: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),         // 123: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                // 124: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),             // 125: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),            // 126: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),             // 127: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),            // 128: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),            // 129: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),           // 130: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),          // 131: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                // 132: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),             // 133: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                   // 134: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),             // 135: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),            // 136: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),        // 137: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),         // 138: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),      // 139: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),       // 140: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),      // 141: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),            // 142: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),          // 143: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),         // 144: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),         // 145: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),        // 146: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),        // 147: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),       // 148: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),       // 149: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),      // 150: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),               // 151: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                 // 152: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),           // 153: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),          // 154: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                 // 155: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),           // 156: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),           // 157: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),          // 158: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),           // 159: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),          // 160: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                // 161: orch.v1.AuditRequest
-	(*AuditResponse)(nil),               // 162: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),           // 163: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),          // 164: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),         // 165: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),        // 166: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),        // 167: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),       // 168: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),          // 169: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),         // 170: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),       // 171: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),      // 172: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),     // 173: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),         // 174: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),     // 175: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),      // 176: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),     // 177: orch.v1.CreateLoginLinkResponse
-	nil,                                 // 178: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                 // 179: orch.v1.ServiceStatus.ConflictsEntry
-	nil,                                 // 180: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                 // 181: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 182: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 183: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 184: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 185: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 186: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 187: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 188: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 189: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 190: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 191: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 192: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 193: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 194: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 195: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 196: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                 // 197: orch.v1.BuiltImages
-	(*Change)(nil),                      // 198: orch.v1.Change
-	(*StackSpec)(nil),                   // 199: orch.v1.StackSpec
-	(*Reach)(nil),                       // 200: orch.v1.Reach
-	(*Source)(nil),                      // 201: orch.v1.Source
-	(*Image)(nil),                       // 202: orch.v1.Image
-	(*Op)(nil),                          // 203: orch.v1.Op
-	(*Volume)(nil),                      // 204: orch.v1.Volume
-	(*Rollout)(nil),                     // 205: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 206: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 207: orch.v1.AutoscaleSpec
-	(*Release)(nil),                     // 208: orch.v1.Release
-	(*Task)(nil),                        // 209: orch.v1.Task
-	(*SidecarStatus)(nil),               // 210: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 211: orch.v1.Node
-	(*Network)(nil),                     // 212: orch.v1.Network
-	(*Finding)(nil),                     // 213: orch.v1.Finding
-	(*Backup)(nil),                      // 214: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 215: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 216: orch.v1.BackupWork
-	(*Service)(nil),                     // 217: orch.v1.Service
-	(*Slot)(nil),                        // 218: orch.v1.Slot
-	(*Scale)(nil),                       // 219: orch.v1.Scale
-	(*Load)(nil),                        // 220: orch.v1.Load
-	(*LoadHistory)(nil),                 // 221: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 222: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 223: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 224: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 225: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 226: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 227: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 228: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 229: orch.v1.SecretRotation
-	(*Phrase)(nil),                      // 230: orch.v1.Phrase
-	(*Peer)(nil),                        // 231: orch.v1.Peer
-	(*LoginSettings)(nil),               // 232: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 233: orch.v1.Allowance
-	(*CiRule)(nil),                      // 234: orch.v1.CiRule
-	(*Operator)(nil),                    // 235: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 236: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 237: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 238: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 239: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 240: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 241: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 242: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 243: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 244: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 245: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 246: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 247: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 248: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 249: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 250: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 251: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 252: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 253: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 254: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 255: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 256: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 257: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 258: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 259: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 260: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 261: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 262: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 263: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 264: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 265: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 266: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 267: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 268: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 269: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 270: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 271: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 272: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 273: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 274: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 275: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 276: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 277: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 278: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 279: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 280: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 281: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 282: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 283: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 284: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 285: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 286: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 287: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 288: orch.v1.Membership
+	(*RenameVolumeRequest)(nil),         // 44: orch.v1.RenameVolumeRequest
+	(*RemoveVolumeResponse)(nil),        // 45: orch.v1.RemoveVolumeResponse
+	(*VolumeRequest)(nil),               // 46: orch.v1.VolumeRequest
+	(*VolumeResponse)(nil),              // 47: orch.v1.VolumeResponse
+	(*MoveVolumeRequest)(nil),           // 48: orch.v1.MoveVolumeRequest
+	(*VolumeMove)(nil),                  // 49: orch.v1.VolumeMove
+	(*RestoreVolumeRequest)(nil),        // 50: orch.v1.RestoreVolumeRequest
+	(*VolumeRestore)(nil),               // 51: orch.v1.VolumeRestore
+	(*RestoredVolume)(nil),              // 52: orch.v1.RestoredVolume
+	(*WatchVolumeOperationRequest)(nil), // 53: orch.v1.WatchVolumeOperationRequest
+	(*VolumeOperationStatus)(nil),       // 54: orch.v1.VolumeOperationStatus
+	(*InspectServiceRequest)(nil),       // 55: orch.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),      // 56: orch.v1.InspectServiceResponse
+	(*SetStackRequest)(nil),             // 57: orch.v1.SetStackRequest
+	(*SetStackResponse)(nil),            // 58: orch.v1.SetStackResponse
+	(*RollbackStackRequest)(nil),        // 59: orch.v1.RollbackStackRequest
+	(*ScaleServiceRequest)(nil),         // 60: orch.v1.ScaleServiceRequest
+	(*GetScalingRequest)(nil),           // 61: orch.v1.GetScalingRequest
+	(*GetScalingResponse)(nil),          // 62: orch.v1.GetScalingResponse
+	(*RestartServiceRequest)(nil),       // 63: orch.v1.RestartServiceRequest
+	(*RollbackServiceRequest)(nil),      // 64: orch.v1.RollbackServiceRequest
+	(*RemoveServiceRequest)(nil),        // 65: orch.v1.RemoveServiceRequest
+	(*SignalRolloutRequest)(nil),        // 66: orch.v1.SignalRolloutRequest
+	(*SignalRolloutResponse)(nil),       // 67: orch.v1.SignalRolloutResponse
+	(*ListJobsRequest)(nil),             // 68: orch.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),            // 69: orch.v1.ListJobsResponse
+	(*JobStatus)(nil),                   // 70: orch.v1.JobStatus
+	(*RunJobRequest)(nil),               // 71: orch.v1.RunJobRequest
+	(*RunJobResponse)(nil),              // 72: orch.v1.RunJobResponse
+	(*CancelJobRequest)(nil),            // 73: orch.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),           // 74: orch.v1.CancelJobResponse
+	(*WatchRolloutRequest)(nil),         // 75: orch.v1.WatchRolloutRequest
+	(*RolloutStatus)(nil),               // 76: orch.v1.RolloutStatus
+	(*TrafficSplit)(nil),                // 77: orch.v1.TrafficSplit
+	(*PreviewRolloutRequest)(nil),       // 78: orch.v1.PreviewRolloutRequest
+	(*PreviewRolloutResponse)(nil),      // 79: orch.v1.PreviewRolloutResponse
+	(*SlotStatus)(nil),                  // 80: orch.v1.SlotStatus
+	(*Signal)(nil),                      // 81: orch.v1.Signal
+	(*LogsRequest)(nil),                 // 82: orch.v1.LogsRequest
+	(*SetLogArchiveRequest)(nil),        // 83: orch.v1.SetLogArchiveRequest
+	(*SetLogArchiveResponse)(nil),       // 84: orch.v1.SetLogArchiveResponse
+	(*PreviewLossRequest)(nil),          // 85: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),         // 86: orch.v1.PreviewLossResponse
+	(*ExplainRequest)(nil),              // 87: orch.v1.ExplainRequest
+	(*Explanation)(nil),                 // 88: orch.v1.Explanation
+	(*DependencyStatus)(nil),            // 89: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),             // 90: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                     // 91: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),          // 92: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),         // 93: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),          // 94: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),         // 95: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                // 96: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),        // 97: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),               // 98: orch.v1.EventsRequest
+	(*Event)(nil),                       // 99: orch.v1.Event
+	(*PutSecretRequest)(nil),            // 100: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),           // 101: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),          // 102: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),         // 103: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),         // 104: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),        // 105: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),         // 106: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),        // 107: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),         // 108: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),        // 109: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),  // 110: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil), // 111: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),  // 112: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),        // 113: orch.v1.SecretRotationStatus
+	(*InspectNodeRequest)(nil),          // 114: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),         // 115: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),           // 116: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),          // 117: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),           // 118: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),          // 119: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),            // 120: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),           // 121: orch.v1.RebalanceResponse
+	(*Move)(nil),                        // 122: orch.v1.Move
+	(*CreateTokenRequest)(nil),          // 123: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),         // 124: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                // 125: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),             // 126: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),            // 127: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),             // 128: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),            // 129: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),            // 130: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),           // 131: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),          // 132: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                // 133: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),             // 134: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                   // 135: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),             // 136: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),            // 137: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),        // 138: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),         // 139: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),      // 140: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),       // 141: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),      // 142: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),            // 143: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),          // 144: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),         // 145: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),         // 146: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),        // 147: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),        // 148: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),       // 149: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),       // 150: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),      // 151: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),               // 152: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                 // 153: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),           // 154: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),          // 155: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                 // 156: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),           // 157: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),           // 158: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),          // 159: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),           // 160: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),          // 161: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                // 162: orch.v1.AuditRequest
+	(*AuditResponse)(nil),               // 163: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),           // 164: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),          // 165: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),         // 166: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),        // 167: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),        // 168: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),       // 169: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),          // 170: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),         // 171: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),       // 172: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),      // 173: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),     // 174: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),         // 175: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),     // 176: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),      // 177: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),     // 178: orch.v1.CreateLoginLinkResponse
+	nil,                                 // 179: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                 // 180: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                 // 181: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                 // 182: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                 // 183: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                 // 184: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                 // 185: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                 // 186: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                 // 187: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                 // 188: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                 // 189: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                 // 190: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                 // 191: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                 // 192: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                     // 193: orch.v1.Cluster
+	(*durationpb.Duration)(nil),         // 194: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),       // 195: google.protobuf.Timestamp
+	(*Bundle)(nil),                      // 196: orch.v1.Bundle
+	(*GivenSecret)(nil),                 // 197: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                 // 198: orch.v1.BuiltImages
+	(*Change)(nil),                      // 199: orch.v1.Change
+	(*StackSpec)(nil),                   // 200: orch.v1.StackSpec
+	(*Reach)(nil),                       // 201: orch.v1.Reach
+	(*Source)(nil),                      // 202: orch.v1.Source
+	(*Image)(nil),                       // 203: orch.v1.Image
+	(*Op)(nil),                          // 204: orch.v1.Op
+	(*Volume)(nil),                      // 205: orch.v1.Volume
+	(*Rollout)(nil),                     // 206: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 207: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 208: orch.v1.AutoscaleSpec
+	(*Release)(nil),                     // 209: orch.v1.Release
+	(*Task)(nil),                        // 210: orch.v1.Task
+	(*SidecarStatus)(nil),               // 211: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 212: orch.v1.Node
+	(*Network)(nil),                     // 213: orch.v1.Network
+	(*Finding)(nil),                     // 214: orch.v1.Finding
+	(*Backup)(nil),                      // 215: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 216: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 217: orch.v1.BackupWork
+	(*Service)(nil),                     // 218: orch.v1.Service
+	(*Slot)(nil),                        // 219: orch.v1.Slot
+	(*Scale)(nil),                       // 220: orch.v1.Scale
+	(*Load)(nil),                        // 221: orch.v1.Load
+	(*LoadHistory)(nil),                 // 222: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 223: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 224: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 225: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 226: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 227: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 228: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 229: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 230: orch.v1.SecretRotation
+	(*Phrase)(nil),                      // 231: orch.v1.Phrase
+	(*Peer)(nil),                        // 232: orch.v1.Peer
+	(*LoginSettings)(nil),               // 233: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 234: orch.v1.Allowance
+	(*CiRule)(nil),                      // 235: orch.v1.CiRule
+	(*Operator)(nil),                    // 236: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 237: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 238: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 239: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 240: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 241: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 242: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 243: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 244: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 245: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 246: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 247: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 248: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 249: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 250: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 251: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 252: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 253: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 254: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 255: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 256: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 257: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 258: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 259: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 260: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 261: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 262: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 263: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 264: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 265: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 266: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 267: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 268: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 269: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 270: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 271: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 272: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 273: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 274: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 275: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 276: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 277: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 278: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 279: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 280: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 281: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 282: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 283: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 284: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 285: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 286: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 287: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 288: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 289: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	192, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	193, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	193, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	193, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	194, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	195, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	196, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	197, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	194, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	194, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	195, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	196, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	197, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	198, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 8: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	198, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	199, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	199, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	200, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	10,  // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	11,  // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	14,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	9,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	8,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	200, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	201, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
-	201, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	201, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	202, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
+	202, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
 	6,   // 19: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
 	7,   // 20: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	202, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	203, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	193, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	195, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	203, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	204, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	194, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	196, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	14,  // 25: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	196, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	197, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	201, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	198, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	197, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	198, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	202, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	199, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	14,  // 30: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	9,   // 31: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	194, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	204, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	201, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	195, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	205, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	202, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	6,   // 35: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
 	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	204, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	194, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	205, // 39: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	206, // 40: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	194, // 41: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	194, // 42: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	194, // 43: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	178, // 44: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	207, // 45: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	205, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	195, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	206, // 39: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	207, // 40: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	195, // 41: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	195, // 42: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	195, // 43: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	179, // 44: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	208, // 45: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
 	18,  // 46: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	179, // 47: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	180, // 47: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
 	16,  // 48: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	208, // 49: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	209, // 50: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	180, // 51: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	181, // 52: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	209, // 49: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	210, // 50: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	181, // 51: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	182, // 52: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
 	25,  // 53: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	194, // 54: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	194, // 55: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	210, // 56: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	195, // 54: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	195, // 55: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	211, // 56: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
 	16,  // 57: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	211, // 58: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	182, // 59: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	183, // 60: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	184, // 61: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	212, // 58: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	183, // 59: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	184, // 60: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	185, // 61: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
 	36,  // 62: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	212, // 63: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	213, // 63: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
 	37,  // 64: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
 	37,  // 65: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	213, // 66: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	214, // 66: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
 	42,  // 67: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	185, // 68: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	204, // 69: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	194, // 70: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	204, // 71: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	204, // 72: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	193, // 73: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	186, // 68: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	205, // 69: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	195, // 70: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	205, // 71: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	205, // 72: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	194, // 73: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
 	42,  // 74: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	194, // 75: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	48,  // 76: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	51,  // 77: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	214, // 78: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	194, // 79: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	204, // 80: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	215, // 81: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	216, // 82: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	217, // 83: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	195, // 75: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	49,  // 76: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	52,  // 77: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	215, // 78: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	195, // 79: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	205, // 80: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	216, // 81: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	217, // 82: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	218, // 83: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
 	17,  // 84: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	218, // 85: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	209, // 86: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	205, // 87: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	186, // 88: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	207, // 89: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	219, // 90: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	220, // 91: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	194, // 92: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	221, // 93: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	222, // 94: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	69,  // 95: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	223, // 96: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	224, // 97: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	224, // 98: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	194, // 99: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	224, // 100: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	205, // 101: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	219, // 85: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	210, // 86: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	206, // 87: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	187, // 88: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	208, // 89: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	220, // 90: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	221, // 91: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	195, // 92: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	222, // 93: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	223, // 94: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	70,  // 95: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	224, // 96: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	225, // 97: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	225, // 98: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	195, // 99: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	225, // 100: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	206, // 101: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
 	17,  // 102: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	194, // 103: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	194, // 104: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	79,  // 105: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	80,  // 106: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	76,  // 107: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	201, // 108: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	201, // 109: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	203, // 110: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	193, // 111: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	194, // 112: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	225, // 113: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	195, // 103: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	195, // 104: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	80,  // 105: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	81,  // 106: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	77,  // 107: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	202, // 108: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	202, // 109: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	204, // 110: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	194, // 111: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	195, // 112: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	226, // 113: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
 	11,  // 114: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	193, // 115: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	194, // 115: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
 	17,  // 116: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	88,  // 117: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	89,  // 118: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	209, // 119: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	187, // 120: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	90,  // 121: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	195, // 122: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	95,  // 123: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	226, // 124: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	194, // 125: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	227, // 126: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	194, // 127: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	201, // 128: orch.v1.Event.source:type_name -> orch.v1.Source
-	228, // 129: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	89,  // 117: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	90,  // 118: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	210, // 119: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	188, // 120: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	91,  // 121: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	196, // 122: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	96,  // 123: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	227, // 124: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	195, // 125: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	228, // 126: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	195, // 127: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	202, // 128: orch.v1.Event.source:type_name -> orch.v1.Source
+	229, // 129: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
 	13,  // 130: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	229, // 131: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	229, // 132: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	188, // 133: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	211, // 134: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	209, // 135: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	230, // 131: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	230, // 132: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	189, // 133: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	212, // 134: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	210, // 135: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
 	2,   // 136: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	189, // 137: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	211, // 138: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	121, // 139: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	190, // 140: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	230, // 141: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	193, // 142: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	231, // 143: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	194, // 144: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	191, // 145: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	193, // 146: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	231, // 147: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	232, // 148: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	232, // 149: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	231, // 150: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	193, // 151: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	233, // 152: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	234, // 153: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	234, // 154: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	235, // 155: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	155, // 156: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	236, // 157: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	156, // 158: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	237, // 159: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	194, // 160: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	194, // 161: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	194, // 162: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	238, // 163: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	239, // 164: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	240, // 165: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	241, // 166: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	242, // 167: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	243, // 168: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	244, // 169: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	245, // 170: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	190, // 137: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	212, // 138: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	122, // 139: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	191, // 140: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	231, // 141: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	194, // 142: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	232, // 143: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	195, // 144: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	192, // 145: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	194, // 146: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	232, // 147: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	233, // 148: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	233, // 149: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	232, // 150: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	194, // 151: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	234, // 152: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	235, // 153: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	235, // 154: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	236, // 155: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	156, // 156: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	237, // 157: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	157, // 158: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	238, // 159: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	195, // 160: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	195, // 161: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	195, // 162: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	239, // 163: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	240, // 164: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	241, // 165: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	242, // 166: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	243, // 167: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	244, // 168: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	245, // 169: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	246, // 170: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
 	0,   // 171: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
 	3,   // 172: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
 	12,  // 173: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	246, // 174: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	247, // 175: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	248, // 176: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	249, // 177: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	250, // 178: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	251, // 179: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	252, // 180: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	253, // 181: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	254, // 182: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	255, // 183: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	247, // 174: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	248, // 175: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	249, // 176: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	250, // 177: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	251, // 178: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	252, // 179: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	253, // 180: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	254, // 181: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	255, // 182: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	256, // 183: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
 	15,  // 184: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
 	19,  // 185: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
 	21,  // 186: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
@@ -12867,203 +12944,205 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	38,  // 193: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
 	40,  // 194: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
 	43,  // 195: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	45,  // 196: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	45,  // 197: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	45,  // 198: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	45,  // 199: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 200: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	47,  // 201: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	45,  // 202: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	45,  // 203: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	52,  // 204: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	49,  // 205: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	49,  // 206: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	256, // 207: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	257, // 208: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	258, // 209: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	259, // 210: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	260, // 211: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	261, // 212: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	262, // 213: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	263, // 214: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	264, // 215: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	54,  // 216: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	86,  // 217: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	91,  // 218: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	93,  // 219: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	56,  // 220: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	58,  // 221: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	59,  // 222: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	60,  // 223: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	96,  // 224: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	62,  // 225: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	63,  // 226: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	64,  // 227: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	65,  // 228: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	67,  // 229: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	70,  // 230: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	72,  // 231: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	74,  // 232: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	77,  // 233: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	81,  // 234: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	82,  // 235: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	97,  // 236: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	265, // 237: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	266, // 238: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	99,  // 239: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	101, // 240: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	105, // 241: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	103, // 242: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	107, // 243: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	109, // 244: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	111, // 245: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	153, // 246: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	157, // 247: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	159, // 248: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	161, // 249: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	163, // 250: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	165, // 251: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	167, // 252: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	169, // 253: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	173, // 254: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	175, // 255: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	171, // 256: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	113, // 257: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	115, // 258: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	84,  // 259: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	117, // 260: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	119, // 261: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	122, // 262: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	124, // 263: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	125, // 264: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	127, // 265: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	129, // 266: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	131, // 267: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	147, // 268: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	149, // 269: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	137, // 270: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	132, // 271: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	133, // 272: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	135, // 273: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	139, // 274: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	140, // 275: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	142, // 276: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	143, // 277: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	145, // 278: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	176, // 279: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	151, // 280: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 281: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 282: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 283: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	267, // 284: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	268, // 285: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	269, // 286: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	270, // 287: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	271, // 288: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	272, // 289: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	273, // 290: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	274, // 291: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	275, // 292: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	276, // 293: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 294: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	20,  // 295: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	22,  // 296: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	24,  // 297: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	27,  // 298: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	29,  // 299: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	31,  // 300: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	33,  // 301: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	35,  // 302: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	39,  // 303: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	41,  // 304: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	44,  // 305: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	46,  // 306: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	46,  // 307: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	46,  // 308: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	46,  // 309: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	48,  // 310: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	48,  // 311: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	48,  // 312: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	46,  // 313: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	53,  // 314: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	50,  // 315: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	50,  // 316: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	277, // 317: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	278, // 318: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	279, // 319: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	280, // 320: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	281, // 321: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	282, // 322: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	283, // 323: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	284, // 324: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	285, // 325: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	55,  // 326: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	87,  // 327: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	92,  // 328: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	94,  // 329: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	57,  // 330: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 331: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 332: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	61,  // 333: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 334: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 335: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 336: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 337: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	66,  // 338: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	68,  // 339: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	71,  // 340: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	73,  // 341: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	75,  // 342: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	78,  // 343: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	286, // 344: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	83,  // 345: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	98,  // 346: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	265, // 347: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	287, // 348: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	100, // 349: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	102, // 350: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	106, // 351: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	104, // 352: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	108, // 353: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	110, // 354: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	112, // 355: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	154, // 356: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	158, // 357: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	160, // 358: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	162, // 359: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	164, // 360: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	166, // 361: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	168, // 362: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	170, // 363: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	174, // 364: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	174, // 365: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	172, // 366: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	114, // 367: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	116, // 368: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	85,  // 369: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	118, // 370: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	120, // 371: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	123, // 372: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	288, // 373: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	126, // 374: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	128, // 375: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	130, // 376: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	138, // 377: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	148, // 378: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	150, // 379: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	138, // 380: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	138, // 381: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	134, // 382: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	136, // 383: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	233, // 384: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	141, // 385: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	234, // 386: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	144, // 387: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	146, // 388: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	177, // 389: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	152, // 390: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	281, // [281:391] is the sub-list for method output_type
-	171, // [171:281] is the sub-list for method input_type
+	46,  // 196: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	46,  // 197: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	46,  // 198: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	44,  // 199: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	46,  // 200: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	48,  // 201: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	48,  // 202: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	46,  // 203: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	46,  // 204: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	53,  // 205: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	50,  // 206: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	50,  // 207: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	257, // 208: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	258, // 209: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	259, // 210: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	260, // 211: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	261, // 212: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	262, // 213: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	263, // 214: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	264, // 215: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	265, // 216: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	55,  // 217: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	87,  // 218: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	92,  // 219: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	94,  // 220: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	57,  // 221: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	59,  // 222: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	60,  // 223: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	61,  // 224: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	97,  // 225: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	63,  // 226: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	64,  // 227: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	65,  // 228: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	66,  // 229: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	68,  // 230: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	71,  // 231: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	73,  // 232: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	75,  // 233: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	78,  // 234: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	82,  // 235: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	83,  // 236: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	98,  // 237: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	266, // 238: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	267, // 239: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	100, // 240: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	102, // 241: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	106, // 242: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	104, // 243: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	108, // 244: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	110, // 245: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	112, // 246: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	154, // 247: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	158, // 248: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	160, // 249: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	162, // 250: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	164, // 251: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	166, // 252: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	168, // 253: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	170, // 254: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	174, // 255: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	176, // 256: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	172, // 257: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	114, // 258: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	116, // 259: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	85,  // 260: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	118, // 261: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	120, // 262: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	123, // 263: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	125, // 264: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	126, // 265: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	128, // 266: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	130, // 267: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	132, // 268: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	148, // 269: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	150, // 270: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	138, // 271: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	133, // 272: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	134, // 273: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	136, // 274: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	140, // 275: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	141, // 276: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	143, // 277: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	144, // 278: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	146, // 279: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	177, // 280: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	152, // 281: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 282: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 283: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 284: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	268, // 285: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	269, // 286: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	270, // 287: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	271, // 288: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	272, // 289: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	273, // 290: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	274, // 291: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	275, // 292: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	276, // 293: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	277, // 294: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 295: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	20,  // 296: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	22,  // 297: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	24,  // 298: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	27,  // 299: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	29,  // 300: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	31,  // 301: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	33,  // 302: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	35,  // 303: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	39,  // 304: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	41,  // 305: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	45,  // 306: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	47,  // 307: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	47,  // 308: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	47,  // 309: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 310: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	47,  // 311: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	49,  // 312: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	49,  // 313: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	49,  // 314: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	47,  // 315: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	54,  // 316: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	51,  // 317: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	51,  // 318: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	278, // 319: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	279, // 320: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	280, // 321: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	281, // 322: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	282, // 323: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	283, // 324: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	284, // 325: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	285, // 326: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	286, // 327: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	56,  // 328: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	88,  // 329: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	93,  // 330: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	95,  // 331: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	58,  // 332: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 333: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 334: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	62,  // 335: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 336: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 337: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 338: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 339: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	67,  // 340: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	69,  // 341: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	72,  // 342: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	74,  // 343: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	76,  // 344: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	79,  // 345: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	287, // 346: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	84,  // 347: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	99,  // 348: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	266, // 349: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	288, // 350: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	101, // 351: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	103, // 352: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	107, // 353: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	105, // 354: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	109, // 355: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	111, // 356: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	113, // 357: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	155, // 358: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	159, // 359: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	161, // 360: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	163, // 361: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	165, // 362: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	167, // 363: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	169, // 364: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	171, // 365: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	175, // 366: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	175, // 367: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	173, // 368: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	115, // 369: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	117, // 370: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	86,  // 371: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	119, // 372: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	121, // 373: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	124, // 374: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	289, // 375: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	127, // 376: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	129, // 377: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	131, // 378: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	139, // 379: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	149, // 380: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	151, // 381: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	139, // 382: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	139, // 383: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	135, // 384: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	137, // 385: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	234, // 386: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	142, // 387: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	235, // 388: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	145, // 389: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	147, // 390: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	178, // 391: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	153, // 392: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	282, // [282:393] is the sub-list for method output_type
+	171, // [171:282] is the sub-list for method input_type
 	171, // [171:171] is the sub-list for extension type_name
 	171, // [171:171] is the sub-list for extension extendee
 	0,   // [0:171] is the sub-list for field type_name
@@ -13091,18 +13170,18 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_team_proto_init()
 	file_engine_api_cluster_proto_msgTypes[7].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[42].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[45].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[61].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[82].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[139].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[175].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[46].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[62].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[83].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[140].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[176].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   192,
+			NumMessages:   193,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

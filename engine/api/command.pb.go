@@ -1713,6 +1713,7 @@ type PutRelease struct {
 	BaseRelease   uint64                 `protobuf:"varint,5,opt,name=base_release,json=baseRelease,proto3" json:"base_release,omitempty"`                                                 // the stack's newest when this one was evaluated; refused if there is a newer one
 	KeepStopped   bool                   `protobuf:"varint,6,opt,name=keep_stopped,json=keepStopped,proto3" json:"keep_stopped,omitempty"`                                                 // a stopped stack stays stopped; since set 12, a new one is created stopped
 	Volumes       *ChangeVolumes         `protobuf:"bytes,7,opt,name=volumes,proto3" json:"volumes,omitempty"`                                                                             // of a rollback that takes data back; if it is refused, so is the release
+	VolumeNames   *VolumeNames           `protobuf:"bytes,9,opt,name=volume_names,json=volumeNames,proto3" json:"volume_names,omitempty"`                                                  // replaces the stack's row; unset: that stays
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1792,6 +1793,13 @@ func (x *PutRelease) GetKeepStopped() bool {
 func (x *PutRelease) GetVolumes() *ChangeVolumes {
 	if x != nil {
 		return x.Volumes
+	}
+	return nil
+}
+
+func (x *PutRelease) GetVolumeNames() *VolumeNames {
+	if x != nil {
+		return x.VolumeNames
 	}
 	return nil
 }
@@ -3047,6 +3055,7 @@ type Record struct {
 	//	*Record_BackupTarget
 	//	*Record_Backup
 	//	*Record_BackupRun
+	//	*Record_VolumeNames
 	Row           isRecord_Row `protobuf_oneof:"row"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3359,6 +3368,15 @@ func (x *Record) GetBackupRun() *BackupRun {
 	return nil
 }
 
+func (x *Record) GetVolumeNames() *VolumeNames {
+	if x != nil {
+		if x, ok := x.Row.(*Record_VolumeNames); ok {
+			return x.VolumeNames
+		}
+	}
+	return nil
+}
+
 type isRecord_Row interface {
 	isRecord_Row()
 }
@@ -3483,6 +3501,10 @@ type Record_BackupRun struct {
 	BackupRun *BackupRun `protobuf:"bytes,40,opt,name=backup_run,json=backupRun,proto3,oneof"`
 }
 
+type Record_VolumeNames struct {
+	VolumeNames *VolumeNames `protobuf:"bytes,42,opt,name=volume_names,json=volumeNames,proto3,oneof"`
+}
+
 func (*Record_Cluster) isRecord_Row() {}
 
 func (*Record_Node) isRecord_Row() {}
@@ -3542,6 +3564,8 @@ func (*Record_BackupTarget) isRecord_Row() {}
 func (*Record_Backup) isRecord_Row() {}
 
 func (*Record_BackupRun) isRecord_Row() {}
+
+func (*Record_VolumeNames) isRecord_Row() {}
 
 // StartConsole creates the task of a console, and its version. Changes stop and delete it like any other task.
 type StartConsole struct {
@@ -3770,7 +3794,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	" \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\x12statusReasonPhrase\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd0\x03\n" +
 	"\n" +
 	"PutRelease\x12*\n" +
 	"\arelease\x18\x01 \x01(\v2\x10.orch.v1.ReleaseR\arelease\x12'\n" +
@@ -3779,7 +3803,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\asecrets\x18\x04 \x03(\v2\x14.orch.v1.SecretValueR\asecrets\x12!\n" +
 	"\fbase_release\x18\x05 \x01(\x04R\vbaseRelease\x12'\n" +
 	"\fkeep_stopped\x18\x06 \x01(\bB\x04\x88\xb5\x18\x05R\vkeepStopped\x126\n" +
-	"\avolumes\x18\a \x01(\v2\x16.orch.v1.ChangeVolumesB\x04\x88\xb5\x18\vR\avolumes\x1a;\n" +
+	"\avolumes\x18\a \x01(\v2\x16.orch.v1.ChangeVolumesB\x04\x88\xb5\x18\vR\avolumes\x12=\n" +
+	"\fvolume_names\x18\t \x01(\v2\x14.orch.v1.VolumeNamesB\x04\x88\xb5\x18\fR\vvolumeNames\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"6\n" +
@@ -3895,7 +3920,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x04full\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\x04full\">\n" +
 	"\x0eSnapshotHeader\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\x96\f\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd7\f\n" +
 	"\x06Record\x12,\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterH\x00R\acluster\x12#\n" +
 	"\x04node\x18\x02 \x01(\v2\r.orch.v1.NodeH\x00R\x04node\x12&\n" +
@@ -3929,7 +3954,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\rbackup_target\x18& \x01(\v2\x15.orch.v1.BackupTargetB\x04\x88\xb5\x18\vH\x00R\fbackupTarget\x12/\n" +
 	"\x06backup\x18' \x01(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vH\x00R\x06backup\x129\n" +
 	"\n" +
-	"backup_run\x18( \x01(\v2\x12.orch.v1.BackupRunB\x04\x88\xb5\x18\vH\x00R\tbackupRunB\x05\n" +
+	"backup_run\x18( \x01(\v2\x12.orch.v1.BackupRunB\x04\x88\xb5\x18\vH\x00R\tbackupRun\x12?\n" +
+	"\fvolume_names\x18* \x01(\v2\x14.orch.v1.VolumeNamesB\x04\x88\xb5\x18\fH\x00R\vvolumeNamesB\x05\n" +
 	"\x03row\"\xee\x02\n" +
 	"\fStartConsole\x12#\n" +
 	"\n" +
@@ -4029,26 +4055,27 @@ var file_engine_api_command_proto_goTypes = []any{
 	(*Phrase)(nil),                // 68: orch.v1.Phrase
 	(*Release)(nil),               // 69: orch.v1.Release
 	(*Bundle)(nil),                // 70: orch.v1.Bundle
-	(*Slot)(nil),                  // 71: orch.v1.Slot
-	(*Task)(nil),                  // 72: orch.v1.Task
-	(*CiToken)(nil),               // 73: orch.v1.CiToken
-	(*Maintenance)(nil),           // 74: orch.v1.Maintenance
-	(TaskDesired)(0),              // 75: orch.v1.TaskDesired
-	(*Wait)(nil),                  // 76: orch.v1.Wait
-	(*Revision)(nil),              // 77: orch.v1.Revision
-	(*JobRun)(nil),                // 78: orch.v1.JobRun
-	(*Op)(nil),                    // 79: orch.v1.Op
-	(*ReleaseStep)(nil),           // 80: orch.v1.ReleaseStep
-	(*Stack)(nil),                 // 81: orch.v1.Stack
-	(*Service)(nil),               // 82: orch.v1.Service
-	(*Version)(nil),               // 83: orch.v1.Version
-	(*Rollout)(nil),               // 84: orch.v1.Rollout
-	(*Network)(nil),               // 85: orch.v1.Network
-	(*Volume)(nil),                // 86: orch.v1.Volume
-	(*Allowance)(nil),             // 87: orch.v1.Allowance
-	(*Backup)(nil),                // 88: orch.v1.Backup
-	(*BackupRun)(nil),             // 89: orch.v1.BackupRun
-	(*TaskSpec)(nil),              // 90: orch.v1.TaskSpec
+	(*VolumeNames)(nil),           // 71: orch.v1.VolumeNames
+	(*Slot)(nil),                  // 72: orch.v1.Slot
+	(*Task)(nil),                  // 73: orch.v1.Task
+	(*CiToken)(nil),               // 74: orch.v1.CiToken
+	(*Maintenance)(nil),           // 75: orch.v1.Maintenance
+	(TaskDesired)(0),              // 76: orch.v1.TaskDesired
+	(*Wait)(nil),                  // 77: orch.v1.Wait
+	(*Revision)(nil),              // 78: orch.v1.Revision
+	(*JobRun)(nil),                // 79: orch.v1.JobRun
+	(*Op)(nil),                    // 80: orch.v1.Op
+	(*ReleaseStep)(nil),           // 81: orch.v1.ReleaseStep
+	(*Stack)(nil),                 // 82: orch.v1.Stack
+	(*Service)(nil),               // 83: orch.v1.Service
+	(*Version)(nil),               // 84: orch.v1.Version
+	(*Rollout)(nil),               // 85: orch.v1.Rollout
+	(*Network)(nil),               // 86: orch.v1.Network
+	(*Volume)(nil),                // 87: orch.v1.Volume
+	(*Allowance)(nil),             // 88: orch.v1.Allowance
+	(*Backup)(nil),                // 89: orch.v1.Backup
+	(*BackupRun)(nil),             // 90: orch.v1.BackupRun
+	(*TaskSpec)(nil),              // 91: orch.v1.TaskSpec
 }
 var file_engine_api_command_proto_depIdxs = []int32{
 	38,  // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
@@ -4117,71 +4144,73 @@ var file_engine_api_command_proto_depIdxs = []int32{
 	35,  // 63: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
 	42,  // 64: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
 	49,  // 65: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
-	71,  // 66: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
-	72,  // 67: orch.v1.Changes.create:type_name -> orch.v1.Task
-	23,  // 68: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
-	25,  // 69: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
-	24,  // 70: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
-	26,  // 71: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
-	49,  // 72: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
-	58,  // 73: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
-	44,  // 74: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
-	73,  // 75: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
-	55,  // 76: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
-	74,  // 77: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
-	75,  // 78: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
-	76,  // 79: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
-	77,  // 80: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
-	68,  // 81: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
-	68,  // 82: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
-	68,  // 83: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
-	36,  // 84: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
-	78,  // 85: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
-	79,  // 86: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
-	79,  // 87: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
-	71,  // 88: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
-	79,  // 89: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
-	24,  // 90: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
-	68,  // 91: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
-	80,  // 92: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
-	68,  // 93: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
-	40,  // 94: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
-	41,  // 95: orch.v1.Record.node:type_name -> orch.v1.Node
-	81,  // 96: orch.v1.Record.stack:type_name -> orch.v1.Stack
-	69,  // 97: orch.v1.Record.release:type_name -> orch.v1.Release
-	82,  // 98: orch.v1.Record.service:type_name -> orch.v1.Service
-	83,  // 99: orch.v1.Record.version:type_name -> orch.v1.Version
-	71,  // 100: orch.v1.Record.slot:type_name -> orch.v1.Slot
-	72,  // 101: orch.v1.Record.task:type_name -> orch.v1.Task
-	84,  // 102: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
-	42,  // 103: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
-	70,  // 104: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
-	43,  // 105: orch.v1.Record.token:type_name -> orch.v1.JoinToken
-	44,  // 106: orch.v1.Record.operator:type_name -> orch.v1.Operator
-	85,  // 107: orch.v1.Record.network:type_name -> orch.v1.Network
-	45,  // 108: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
-	65,  // 109: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
-	64,  // 110: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
-	46,  // 111: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
-	47,  // 112: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
-	39,  // 113: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
-	59,  // 114: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
-	86,  // 115: orch.v1.Record.volume:type_name -> orch.v1.Volume
-	50,  // 116: orch.v1.Record.image:type_name -> orch.v1.Image
-	52,  // 117: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
-	87,  // 118: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
-	55,  // 119: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
-	73,  // 120: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
-	56,  // 121: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
-	88,  // 122: orch.v1.Record.backup:type_name -> orch.v1.Backup
-	89,  // 123: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
-	90,  // 124: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
-	37,  // 125: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
-	126, // [126:126] is the sub-list for method output_type
-	126, // [126:126] is the sub-list for method input_type
-	126, // [126:126] is the sub-list for extension type_name
-	126, // [126:126] is the sub-list for extension extendee
-	0,   // [0:126] is the sub-list for field type_name
+	71,  // 66: orch.v1.PutRelease.volume_names:type_name -> orch.v1.VolumeNames
+	72,  // 67: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
+	73,  // 68: orch.v1.Changes.create:type_name -> orch.v1.Task
+	23,  // 69: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
+	25,  // 70: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
+	24,  // 71: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
+	26,  // 72: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
+	49,  // 73: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
+	58,  // 74: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
+	44,  // 75: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
+	74,  // 76: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
+	55,  // 77: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
+	75,  // 78: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
+	76,  // 79: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
+	77,  // 80: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
+	78,  // 81: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
+	68,  // 82: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
+	68,  // 83: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
+	68,  // 84: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
+	36,  // 85: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
+	79,  // 86: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
+	80,  // 87: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
+	80,  // 88: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
+	72,  // 89: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
+	80,  // 90: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
+	24,  // 91: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
+	68,  // 92: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
+	81,  // 93: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
+	68,  // 94: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
+	40,  // 95: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
+	41,  // 96: orch.v1.Record.node:type_name -> orch.v1.Node
+	82,  // 97: orch.v1.Record.stack:type_name -> orch.v1.Stack
+	69,  // 98: orch.v1.Record.release:type_name -> orch.v1.Release
+	83,  // 99: orch.v1.Record.service:type_name -> orch.v1.Service
+	84,  // 100: orch.v1.Record.version:type_name -> orch.v1.Version
+	72,  // 101: orch.v1.Record.slot:type_name -> orch.v1.Slot
+	73,  // 102: orch.v1.Record.task:type_name -> orch.v1.Task
+	85,  // 103: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
+	42,  // 104: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
+	70,  // 105: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
+	43,  // 106: orch.v1.Record.token:type_name -> orch.v1.JoinToken
+	44,  // 107: orch.v1.Record.operator:type_name -> orch.v1.Operator
+	86,  // 108: orch.v1.Record.network:type_name -> orch.v1.Network
+	45,  // 109: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
+	65,  // 110: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
+	64,  // 111: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
+	46,  // 112: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
+	47,  // 113: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
+	39,  // 114: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
+	59,  // 115: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
+	87,  // 116: orch.v1.Record.volume:type_name -> orch.v1.Volume
+	50,  // 117: orch.v1.Record.image:type_name -> orch.v1.Image
+	52,  // 118: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
+	88,  // 119: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
+	55,  // 120: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
+	74,  // 121: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
+	56,  // 122: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
+	89,  // 123: orch.v1.Record.backup:type_name -> orch.v1.Backup
+	90,  // 124: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
+	71,  // 125: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
+	91,  // 126: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
+	37,  // 127: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
+	128, // [128:128] is the sub-list for method output_type
+	128, // [128:128] is the sub-list for method input_type
+	128, // [128:128] is the sub-list for extension type_name
+	128, // [128:128] is the sub-list for extension extendee
+	0,   // [0:128] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_command_proto_init() }
@@ -4278,6 +4307,7 @@ func file_engine_api_command_proto_init() {
 		(*Record_BackupTarget)(nil),
 		(*Record_Backup)(nil),
 		(*Record_BackupRun)(nil),
+		(*Record_VolumeNames)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

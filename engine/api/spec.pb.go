@@ -1801,6 +1801,7 @@ type Mount struct {
 	Mode          uint32                 `protobuf:"varint,7,opt,name=mode,proto3" json:"mode,omitempty"`         // permissions, tmpfs only; 0: the runtime's default
 	Unpinned      bool                   `protobuf:"varint,8,opt,name=unpinned,proto3" json:"unpinned,omitempty"` // bind only: the path has the same content on every node
 	Create        bool                   `protobuf:"varint,9,opt,name=create,proto3" json:"create,omitempty"`     // bind only: a path that is missing on the node is created as a folder
+	Alias         string                 `protobuf:"bytes,11,opt,name=alias,proto3" json:"alias,omitempty"`       // runtime process: the declared name of a renamed volume, for its variable
 	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1897,6 +1898,13 @@ func (x *Mount) GetCreate() bool {
 		return x.Create
 	}
 	return false
+}
+
+func (x *Mount) GetAlias() string {
+	if x != nil {
+		return x.Alias
+	}
+	return ""
 }
 
 func (x *Mount) GetOrigin() string {
@@ -3049,15 +3057,16 @@ func (x *NetworkSpec) GetOrigin() string {
 }
 
 type VolumeSpec struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Driver   string                 `protobuf:"bytes,2,opt,name=driver,proto3" json:"driver,omitempty"`
-	Options  map[string]string      `protobuf:"bytes,3,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	External bool                   `protobuf:"varint,4,opt,name=external,proto3" json:"external,omitempty"`
-	OnRemove string                 `protobuf:"bytes,5,opt,name=on_remove,json=onRemove,proto3" json:"on_remove,omitempty"` // keep | delete
-	Shared   bool                   `protobuf:"varint,6,opt,name=shared,proto3" json:"shared,omitempty"`                    // several tasks may write to it concurrently
-	Owner    string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`                       // UID[:GID] of its directory; empty: the runtime's default
-	Unpinned bool                   `protobuf:"varint,8,opt,name=unpinned,proto3" json:"unpinned,omitempty"`                // it has the same content on every node
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Driver      string                 `protobuf:"bytes,2,opt,name=driver,proto3" json:"driver,omitempty"`
+	Options     map[string]string      `protobuf:"bytes,3,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	External    bool                   `protobuf:"varint,4,opt,name=external,proto3" json:"external,omitempty"`
+	OnRemove    string                 `protobuf:"bytes,5,opt,name=on_remove,json=onRemove,proto3" json:"on_remove,omitempty"`           // keep | delete
+	Shared      bool                   `protobuf:"varint,6,opt,name=shared,proto3" json:"shared,omitempty"`                              // several tasks may write to it concurrently
+	Owner       string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`                                 // UID[:GID] of its directory; empty: the runtime's default
+	Unpinned    bool                   `protobuf:"varint,8,opt,name=unpinned,proto3" json:"unpinned,omitempty"`                          // it has the same content on every node
+	RenamedFrom string                 `protobuf:"bytes,13,opt,name=renamed_from,json=renamedFrom,proto3" json:"renamed_from,omitempty"` // its previous name. Only evaluation sets it: a release never has it.
 	// Names of Docker volumes that may have its data from before. Only the leader reads them; see Volume.former.
 	Formerly []string    `protobuf:"bytes,9,rep,name=formerly,proto3" json:"formerly,omitempty"`
 	Backup   *BackupSpec `protobuf:"bytes,10,opt,name=backup,proto3" json:"backup,omitempty"` // unset: it has none. Assignments leave it out.
@@ -3152,6 +3161,13 @@ func (x *VolumeSpec) GetUnpinned() bool {
 		return x.Unpinned
 	}
 	return false
+}
+
+func (x *VolumeSpec) GetRenamedFrom() string {
+	if x != nil {
+		return x.RenamedFrom
+	}
+	return ""
 }
 
 func (x *VolumeSpec) GetFormerly() []string {
@@ -3881,7 +3897,7 @@ type Change struct {
 	Action        string                 `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"` // create | update | delete
 	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`     // service | job | network | volume | secret | config | stack
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	Effect        string                 `protobuf:"bytes,4,opt,name=effect,proto3" json:"effect,omitempty"` // rollout | in-place | start | stop | keeps-value | none
+	Effect        string                 `protobuf:"bytes,4,opt,name=effect,proto3" json:"effect,omitempty"` // rollout | in-place | start | stop | keeps-value | rename | none
 	Origin        string                 `protobuf:"bytes,5,opt,name=origin,proto3" json:"origin,omitempty"`
 	Fields        []*FieldChange         `protobuf:"bytes,6,rep,name=fields,proto3" json:"fields,omitempty"`
 	Kept          bool                   `protobuf:"varint,7,opt,name=kept,proto3" json:"kept,omitempty"` // with the action delete: it only leaves the stack, and continues to exist
@@ -4280,7 +4296,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\ahost_ip\x18\x05 \x01(\tR\x06hostIp\x12%\n" +
 	"\x0eproxy_protocol\x18\x06 \x01(\bR\rproxyProtocol\x12\x12\n" +
 	"\x04name\x18\a \x01(\tR\x04name\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x98\x02\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xb4\x02\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
@@ -4290,7 +4306,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06shared\x18\x06 \x01(\bB\f\x88\xb5\x18\x04\x90\xb5\x18\x01\x98\xb5\x18\x01R\x06shared\x12\x18\n" +
 	"\x04mode\x18\a \x01(\rB\x04\x88\xb5\x18\bR\x04mode\x12$\n" +
 	"\bunpinned\x18\b \x01(\bB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\bunpinned\x12\x1c\n" +
-	"\x06create\x18\t \x01(\bB\x04\x88\xb5\x18\vR\x06create\x12\x16\n" +
+	"\x06create\x18\t \x01(\bB\x04\x88\xb5\x18\vR\x06create\x12\x1a\n" +
+	"\x05alias\x18\v \x01(\tB\x04\x88\xb5\x18\fR\x05alias\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xf8\x01\n" +
 	"\aFileRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -4419,7 +4436,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xec\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x95\x04\n" +
 	"\n" +
 	"VolumeSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -4429,7 +4446,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\ton_remove\x18\x05 \x01(\tR\bonRemove\x12$\n" +
 	"\x06shared\x18\x06 \x01(\bB\f\x88\xb5\x18\x04\x90\xb5\x18\x01\x98\xb5\x18\x01R\x06shared\x12\x1e\n" +
 	"\x05owner\x18\a \x01(\tB\b\x88\xb5\x18\x05\x90\xb5\x18\x01R\x05owner\x12$\n" +
-	"\bunpinned\x18\b \x01(\bB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\bunpinned\x12(\n" +
+	"\bunpinned\x18\b \x01(\bB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\bunpinned\x12'\n" +
+	"\frenamed_from\x18\r \x01(\tB\x04\x88\xb5\x18\fR\vrenamedFrom\x12(\n" +
 	"\bformerly\x18\t \x03(\tB\f\x88\xb5\x18\v\x90\xb5\x18\x01\x98\xb5\x18\x01R\bformerly\x121\n" +
 	"\x06backup\x18\n" +
 	" \x01(\v2\x13.orch.v1.BackupSpecB\x04\x88\xb5\x18\vR\x06backup\x12 \n" +

@@ -76,13 +76,13 @@ func (n TaskNames) Fill(text string) string {
 		return text
 	}
 	values := map[string]string{"slot": n.Slot, "node": n.Node, "id": n.ID, "service": n.Service, "stack": n.Stack}
-	return taskPlaceholder.ReplaceAllStringFunc(text, func(found string) string {
+	return SettleRenamed(taskPlaceholder.ReplaceAllStringFunc(text, func(found string) string {
 		m := taskPlaceholder.FindStringSubmatch(found)
 		if m[2] != "" && n.Label != nil {
 			return n.Label(m[2])
 		}
 		return values[m[1]]
-	})
+	}))
 }
 
 // FillMap returns m with the placeholders in its values replaced, or m itself if there are none.
@@ -132,7 +132,7 @@ func (n TaskNames) FillSpec(t *TaskSpec) *TaskSpec {
 	t.Hostname, t.Env = n.Fill(t.Hostname), n.FillMap(t.Env)
 	t.Command, t.Entrypoint = n.fillList(t.Command), n.fillList(t.Entrypoint)
 	for _, m := range t.Mounts {
-		m.Source = n.Fill(m.Source)
+		m.Source, m.Alias = n.Fill(m.Source), n.Fill(m.Alias)
 	}
 	for _, s := range t.Sidecars {
 		s.Task = n.FillSpec(s.Task)

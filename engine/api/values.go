@@ -418,7 +418,7 @@ const (
 	KindStack   = "stack"
 )
 
-// Effects of a plan's change on running tasks. EffectKeepsValue is for secrets.
+// Effects of a plan's change on running tasks. EffectKeepsValue is for secrets, and EffectRename for volumes.
 const (
 	EffectRollout    = "rollout"
 	EffectInPlace    = "in-place"
@@ -426,6 +426,7 @@ const (
 	EffectStart      = "start"
 	EffectStop       = "stop"
 	EffectKeepsValue = "keeps-value"
+	EffectRename     = "rename"
 	EffectNone       = "none"
 )
 

@@ -273,6 +273,68 @@ func (x *Volume) GetOperation() *VolumeOperation {
 	return nil
 }
 
+// VolumeNames has the names of a stack's renamed volumes. Each is still stored under its first name, which is in its
+// id. The row stays for as long as the stack, or any of its volumes and backups.
+type VolumeNames struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
+	Aliases       map[string]string      `protobuf:"bytes,2,rep,name=aliases,proto3" json:"aliases,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the stored name, by each other name that a volume has or had
+	Newest        map[string]string      `protobuf:"bytes,3,rep,name=newest,proto3" json:"newest,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`   // the present name, by the stored one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeNames) Reset() {
+	*x = VolumeNames{}
+	mi := &file_engine_api_volume_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeNames) ProtoMessage() {}
+
+func (x *VolumeNames) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_volume_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeNames.ProtoReflect.Descriptor instead.
+func (*VolumeNames) Descriptor() ([]byte, []int) {
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *VolumeNames) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+func (x *VolumeNames) GetAliases() map[string]string {
+	if x != nil {
+		return x.Aliases
+	}
+	return nil
+}
+
+func (x *VolumeNames) GetNewest() map[string]string {
+	if x != nil {
+		return x.Newest
+	}
+	return nil
+}
+
 // VolumeTrash is why a volume is in the trash, and for how long.
 type VolumeTrash struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -293,7 +355,7 @@ type VolumeTrash struct {
 
 func (x *VolumeTrash) Reset() {
 	*x = VolumeTrash{}
-	mi := &file_engine_api_volume_proto_msgTypes[1]
+	mi := &file_engine_api_volume_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -305,7 +367,7 @@ func (x *VolumeTrash) String() string {
 func (*VolumeTrash) ProtoMessage() {}
 
 func (x *VolumeTrash) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[1]
+	mi := &file_engine_api_volume_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -318,7 +380,7 @@ func (x *VolumeTrash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTrash.ProtoReflect.Descriptor instead.
 func (*VolumeTrash) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{1}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *VolumeTrash) GetAt() *timestamppb.Timestamp {
@@ -403,7 +465,7 @@ type ReleaseSnapshot struct {
 
 func (x *ReleaseSnapshot) Reset() {
 	*x = ReleaseSnapshot{}
-	mi := &file_engine_api_volume_proto_msgTypes[2]
+	mi := &file_engine_api_volume_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -415,7 +477,7 @@ func (x *ReleaseSnapshot) String() string {
 func (*ReleaseSnapshot) ProtoMessage() {}
 
 func (x *ReleaseSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[2]
+	mi := &file_engine_api_volume_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -428,7 +490,7 @@ func (x *ReleaseSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSnapshot.ProtoReflect.Descriptor instead.
 func (*ReleaseSnapshot) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{2}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReleaseSnapshot) GetRelease() uint64 {
@@ -531,7 +593,7 @@ type VolumeOperation struct {
 
 func (x *VolumeOperation) Reset() {
 	*x = VolumeOperation{}
-	mi := &file_engine_api_volume_proto_msgTypes[3]
+	mi := &file_engine_api_volume_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -543,7 +605,7 @@ func (x *VolumeOperation) String() string {
 func (*VolumeOperation) ProtoMessage() {}
 
 func (x *VolumeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[3]
+	mi := &file_engine_api_volume_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -556,7 +618,7 @@ func (x *VolumeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperation.ProtoReflect.Descriptor instead.
 func (*VolumeOperation) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *VolumeOperation) GetId() string {
@@ -776,7 +838,7 @@ type VolumeWork struct {
 
 func (x *VolumeWork) Reset() {
 	*x = VolumeWork{}
-	mi := &file_engine_api_volume_proto_msgTypes[4]
+	mi := &file_engine_api_volume_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -788,7 +850,7 @@ func (x *VolumeWork) String() string {
 func (*VolumeWork) ProtoMessage() {}
 
 func (x *VolumeWork) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[4]
+	mi := &file_engine_api_volume_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -801,7 +863,7 @@ func (x *VolumeWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeWork.ProtoReflect.Descriptor instead.
 func (*VolumeWork) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VolumeWork) GetKey() string {
@@ -901,7 +963,7 @@ type ChangeVolumes struct {
 
 func (x *ChangeVolumes) Reset() {
 	*x = ChangeVolumes{}
-	mi := &file_engine_api_volume_proto_msgTypes[5]
+	mi := &file_engine_api_volume_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -913,7 +975,7 @@ func (x *ChangeVolumes) String() string {
 func (*ChangeVolumes) ProtoMessage() {}
 
 func (x *ChangeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[5]
+	mi := &file_engine_api_volume_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -926,7 +988,7 @@ func (x *ChangeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumes.ProtoReflect.Descriptor instead.
 func (*ChangeVolumes) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ChangeVolumes) GetPut() []*Volume {
@@ -984,7 +1046,17 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\bformerly\x18\x18 \x03(\tB\x04\x88\xb5\x18\vR\bformerly\x12\x1c\n" +
 	"\x06former\x18\x19 \x01(\tB\x04\x88\xb5\x18\vR\x06former\x120\n" +
 	"\x05trash\x18\x13 \x01(\v2\x14.orch.v1.VolumeTrashB\x04\x88\xb5\x18\vR\x05trash\x12<\n" +
-	"\toperation\x18\x14 \x01(\v2\x18.orch.v1.VolumeOperationB\x04\x88\xb5\x18\vR\toperation\"\x81\x03\n" +
+	"\toperation\x18\x14 \x01(\v2\x18.orch.v1.VolumeOperationB\x04\x88\xb5\x18\vR\toperation\"\xa3\x02\n" +
+	"\vVolumeNames\x12\x1a\n" +
+	"\x05stack\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x05stack\x12A\n" +
+	"\aaliases\x18\x02 \x03(\v2!.orch.v1.VolumeNames.AliasesEntryB\x04\x88\xb5\x18\fR\aaliases\x12>\n" +
+	"\x06newest\x18\x03 \x03(\v2 .orch.v1.VolumeNames.NewestEntryB\x04\x88\xb5\x18\fR\x06newest\x1a:\n" +
+	"\fAliasesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
+	"\vNewestEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x03\n" +
 	"\vVolumeTrash\x120\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\x02at\x126\n" +
 	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\x05until\x12\x1a\n" +
@@ -1072,50 +1144,55 @@ func file_engine_api_volume_proto_rawDescGZIP() []byte {
 	return file_engine_api_volume_proto_rawDescData
 }
 
-var file_engine_api_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_engine_api_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_engine_api_volume_proto_goTypes = []any{
 	(*Volume)(nil),                // 0: orch.v1.Volume
-	(*VolumeTrash)(nil),           // 1: orch.v1.VolumeTrash
-	(*ReleaseSnapshot)(nil),       // 2: orch.v1.ReleaseSnapshot
-	(*VolumeOperation)(nil),       // 3: orch.v1.VolumeOperation
-	(*VolumeWork)(nil),            // 4: orch.v1.VolumeWork
-	(*ChangeVolumes)(nil),         // 5: orch.v1.ChangeVolumes
-	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
-	(*Phrase)(nil),                // 7: orch.v1.Phrase
-	(*durationpb.Duration)(nil),   // 8: google.protobuf.Duration
-	(*Wait)(nil),                  // 9: orch.v1.Wait
+	(*VolumeNames)(nil),           // 1: orch.v1.VolumeNames
+	(*VolumeTrash)(nil),           // 2: orch.v1.VolumeTrash
+	(*ReleaseSnapshot)(nil),       // 3: orch.v1.ReleaseSnapshot
+	(*VolumeOperation)(nil),       // 4: orch.v1.VolumeOperation
+	(*VolumeWork)(nil),            // 5: orch.v1.VolumeWork
+	(*ChangeVolumes)(nil),         // 6: orch.v1.ChangeVolumes
+	nil,                           // 7: orch.v1.VolumeNames.AliasesEntry
+	nil,                           // 8: orch.v1.VolumeNames.NewestEntry
+	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
+	(*Phrase)(nil),                // 10: orch.v1.Phrase
+	(*durationpb.Duration)(nil),   // 11: google.protobuf.Duration
+	(*Wait)(nil),                  // 12: orch.v1.Wait
 }
 var file_engine_api_volume_proto_depIdxs = []int32{
-	6,  // 0: orch.v1.Volume.created_at:type_name -> google.protobuf.Timestamp
-	6,  // 1: orch.v1.Volume.chosen_at:type_name -> google.protobuf.Timestamp
-	1,  // 2: orch.v1.Volume.trash:type_name -> orch.v1.VolumeTrash
-	3,  // 3: orch.v1.Volume.operation:type_name -> orch.v1.VolumeOperation
-	6,  // 4: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
-	6,  // 5: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
-	7,  // 6: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
-	2,  // 7: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
-	6,  // 8: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
-	6,  // 9: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
-	6,  // 10: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
-	8,  // 11: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
-	6,  // 12: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
-	6,  // 13: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
-	9,  // 14: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
-	4,  // 15: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
-	4,  // 16: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
-	7,  // 17: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
-	6,  // 18: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
-	8,  // 19: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
-	6,  // 20: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
-	6,  // 21: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
-	8,  // 22: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
-	0,  // 23: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
-	0,  // 24: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	9,  // 0: orch.v1.Volume.created_at:type_name -> google.protobuf.Timestamp
+	9,  // 1: orch.v1.Volume.chosen_at:type_name -> google.protobuf.Timestamp
+	2,  // 2: orch.v1.Volume.trash:type_name -> orch.v1.VolumeTrash
+	4,  // 3: orch.v1.Volume.operation:type_name -> orch.v1.VolumeOperation
+	7,  // 4: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
+	8,  // 5: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
+	9,  // 6: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
+	9,  // 7: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
+	10, // 8: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
+	3,  // 9: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
+	9,  // 10: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
+	9,  // 11: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
+	9,  // 12: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
+	11, // 13: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
+	9,  // 14: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
+	9,  // 15: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
+	12, // 16: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
+	5,  // 17: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
+	5,  // 18: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
+	10, // 19: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
+	9,  // 20: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
+	11, // 21: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
+	9,  // 22: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
+	9,  // 23: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
+	11, // 24: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
+	0,  // 25: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
+	0,  // 26: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_volume_proto_init() }
@@ -1131,7 +1208,7 @@ func file_engine_api_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_volume_proto_rawDesc), len(file_engine_api_volume_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -86,7 +86,7 @@ func (c *confinement) checkGrants(next *api.StackSpec) error {
 	// A Docker volume keeps the options that it was created with, whatever later releases declare.
 	for _, vol := range next.Volumes {
 		all = c.withVolumes(all, next.Name, func(old *api.VolumeSpec) bool {
-			return !vol.External && !old.External && old.Name == vol.Name
+			return !vol.External && !old.External && spec.IsSameVolume(old.Name, vol.Name)
 		})
 	}
 	return confine.Refuse(c.holder, c.grants, all)
@@ -164,7 +164,7 @@ func (c *confinement) taskReaches(stack, name string, task *api.TaskSpec) []*api
 	}
 	all = c.withClusterSecrets(all, name, task)
 	return c.withVolumes(all, stack, func(vol *api.VolumeSpec) bool {
-		return !vol.External && spec.Mounts(task, vol.Name)
+		return !vol.External && spec.MountsSame(task, vol.Name)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 	"orch/engine/security/confine"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -59,7 +60,7 @@ func mayTransfer(ctx context.Context, v state.View, row *api.Volume) error {
 	name := row.Name()
 	all := c.withVolumes(nil, row.Stack(), func(vol *api.VolumeSpec) bool {
 		prefix, _, perTask := strings.Cut(vol.Name, "${")
-		return vol.Name == name || perTask && strings.HasPrefix(name, prefix)
+		return spec.MayName(vol.Name, name) || perTask && strings.HasPrefix(name, prefix)
 	})
 	if strings.HasPrefix(name, "/") {
 		all = append(all, &api.Reach{Grant: "bind:" + name, What: fmt.Sprintf("keeps data in the node's %q", name)})

@@ -49,6 +49,7 @@ func TestEveryMethodOfDeployersRefusesOtherStacks(t *testing.T) {
 		"RemoveVolume":          calling(d.RemoveVolume, &api.RemoveVolumeRequest{Volume: volume.Volume}),
 		"UndeleteVolume":        calling(d.UndeleteVolume, volume),
 		"AdoptVolume":           calling(d.AdoptVolume, volume),
+		"RenameVolume":          calling(d.RenameVolume, &api.RenameVolumeRequest{Volume: volume.Volume, Name: "x"}),
 		"AbandonVolume":         calling(d.AbandonVolume, volume),
 		"MoveVolume":            calling(d.MoveVolume, &api.MoveVolumeRequest{Volume: volume.Volume}),
 		"RestoreVolume":         calling(d.RestoreVolume, &api.RestoreVolumeRequest{Volume: volume.Volume}),

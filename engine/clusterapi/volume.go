@@ -78,6 +78,9 @@ func (s *Server) volumes(
 		}
 	}
 	addNotes(v, out.Volumes)
+	for _, x := range out.Volumes {
+		x.RenamedTo = presentID(v, x.Id)
+	}
 	slices.SortStableFunc(out.Volumes, func(a, b *api.VolumeStatus) int {
 		return cmp.Or(strings.Compare(a.Id, b.Id), strings.Compare(a.Node, b.Node))
 	})

@@ -40,6 +40,7 @@ func (a assigner) addScratchTasks(o *api.BackupOrder) error {
 		return err
 	}
 	data := &api.Mount{Type: api.MountVolume, Source: volume, Target: l.Mount.Target}
+	data.Alias = l.Names.Fill(l.Mount.Alias)
 	isCovered := func(m *api.Mount) bool { return m.Target == data.Target }
 	o.Job.Spec.Mounts = append(slices.DeleteFunc(o.Job.Spec.Mounts, isCovered), data)
 	o.Job.Volumes, o.JobTimeout = append(o.Job.Volumes, &api.VolumeSpec{Name: volume}), job.Spec.Job.GetTimeout()

@@ -234,6 +234,10 @@ func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 		return nil, fmt.Errorf("the release is refused: %w", err)
 	}
 	r.number = res.Release
+	w.Data = map[string]Data{}
+	for id, d := range p.Data {
+		w.Data[w.State.View().StoredVolume(id)] = d
+	}
 	w.Committed = func(v state.View, deltas []state.Delta) error {
 		return cmp.Or(r.committed(v, deltas), tooLong(ctx)) // one instant may have thousands of entries
 	}

@@ -68,6 +68,7 @@ func (r *run) operate() (did bool, err error) {
 
 // move requests a move. A refusal is one of the Play's results.
 func (r *run) move(m Move) error {
+	m.Volume = r.State.View().StoredVolume(m.Volume)
 	r.tried, r.actedAt, m.MaxStop = append(r.tried, m.Volume), r.Now, r.MaxStop
 	n := len(r.out.Moves)
 	err := r.Move(m)

@@ -7,6 +7,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/rename"
 )
 
 // Source is a stack with the bundle and parameters that it was evaluated from.
@@ -30,6 +31,10 @@ func (w *World) ApplySource(from Source, cause string) (state.Result, error) {
 	if err := spec.Validate(s); err != nil {
 		return state.Result{Err: err}, err
 	}
+	names := rename.Of(w.State.View(), s.Name)
+	if err := names.Resolve(s); err != nil {
+		return state.Result{Err: err}, err
+	}
 	versions := map[string]string{}
 	for _, svc := range s.Services {
 		versions[svc.Name] = spec.Version(svc.Task)
@@ -40,7 +45,7 @@ func (w *World) ApplySource(from Source, cause string) (state.Result, error) {
 			BundleHash: from.Bundle.GetHash(), ParamsJson: from.ParamsJSON,
 		},
 		Bundle: from.Bundle, Versions: versions, BaseRelease: w.State.View().Stack(s.Name).GetRelease(),
-		Secrets: from.Secrets, KeepStopped: from.NoStart,
+		Secrets: from.Secrets, KeepStopped: from.NoStart, VolumeNames: names.Row(),
 	}}})
 }
 

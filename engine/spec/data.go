@@ -88,7 +88,7 @@ func SourceOf(stack *api.StackSpec, service string, m *api.Mount) string {
 	if m.Type == api.MountBind {
 		return path.Clean(name)
 	}
-	return name
+	return api.SettleRenamed(name)
 }
 
 // DeclaredVolume returns a volume of a stack by its name, or nil.

@@ -89,6 +89,7 @@ func Validate(s *api.StackSpec) error {
 	v.ttl()
 	v.copies()
 	v.backups()
+	v.renames()
 	v.networks()
 	v.references()
 	v.ports()

@@ -145,7 +145,7 @@ func (w *writer) removeBackupTarget(name string) error {
 func (w *writer) deleteBackup(b *api.Backup) {
 	w.delete(backupTable, b)
 	if stack := api.StackOfSubject(b.Subject); w.Stack(stack) == nil && !w.hasVolumes(stack) {
-		w.deleteSecrets(stack)
+		w.deleteRemains(stack)
 	}
 }
 

@@ -211,7 +211,7 @@ func (w *writer) deleteStack(name string) {
 		w.markSecretsOfVolumes(r)
 		w.delete(releaseTable, r)
 	}
-	w.deleteSecrets(name)
+	w.deleteRemains(name)
 	w.settleSecrets(name)
 	if st.ExpiresAt != nil {
 		w.setOwnSecretDeadlines(name, w.ownSecretDeadline())

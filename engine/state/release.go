@@ -78,6 +78,7 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 	st.Release++
 	w.renew(st, r.Spec)
 	w.reclaimBackups(st)
+	w.putVolumeNames(r.Stack, p.VolumeNames)
 	w.release = st.Release
 	r = shallowRelease(r)
 	r.Number, r.CreatedAt, r.Phase = st.Release, w.now, api.PhaseForward

@@ -10,9 +10,10 @@ import (
 // A rollback that takes data back has no rollouts, which would run two versions on the same data. Its entry switches
 // the rows and the slots, and stops the tasks that belong to the other data.
 
-// TakesDataBack reports whether a release is such a rollback. nil isn't.
+// TakesDataBack reports whether a release is such a rollback, or a rename that replaces a volume in use. nil isn't.
 func TakesDataBack(r *api.Release) bool {
-	return r.GetCausePhrase().GetCode() == phrase.RollbackData(0).Code
+	code := r.GetCausePhrase().GetCode()
+	return code == phrase.RollbackData(0).Code || code == phrase.ReplaceVolume("", "").Code
 }
 
 // IsOutgoing reports whether a task has to end before those of a release that takes data back may start.

@@ -60,7 +60,7 @@ func (v View) SkipsJob(r *api.Release, job string) bool {
 	target := cmp.Or(r.Origins[job], r.Repeats)
 	stable := v.Release(r.Stack, v.Stack(r.Stack).GetStableRelease())
 	if stable != nil && (target > stable.Number || TakesDataBack(stable) && target > stable.Repeats &&
-		target < stable.Number) {
+		stable.Repeats > 0 && target < stable.Number) {
 		return false // it goes forward, so the data may lack the job's work
 	}
 	return says(r) || target > 0 && slices.ContainsFunc(v.Releases(r.Stack), func(o *api.Release) bool {

@@ -41,6 +41,7 @@ var (
 	backupTable         = table((*api.Backup).Key)
 	backupRunTable      = table((*api.BackupRun).Key)
 	backupTargetTable   = table((*api.BackupTarget).GetName)
+	volumeNamesTable    = table((*api.VolumeNames).GetStack)
 	allowanceTable      = table((*api.Allowance).GetHolder)
 	secretRotationTable = table((*api.SecretRotation).GetName)
 	registryLoginTable  = table(func(l *api.RegistryLogin) string { return registryLoginID(l.Host, l.Stacks) })

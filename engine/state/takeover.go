@@ -74,7 +74,8 @@ func publishedAlike(old *api.PortSpec, new *api.StackSpec) bool {
 func takesVolume(old *api.TaskSpec, new *api.StackSpec) bool {
 	writes := func(t *api.TaskSpec, source string) bool {
 		return slices.ContainsFunc(t.GetMounts(), func(m *api.Mount) bool {
-			return m.Type == api.MountVolume && !m.ReadOnly && !m.Shared && (source == "" || m.Source == source)
+			return m.Type == api.MountVolume && !m.ReadOnly && !m.Shared &&
+				(source == "" || spec.IsSameVolume(m.Source, source))
 		})
 	}
 	for _, m := range old.GetMounts() {

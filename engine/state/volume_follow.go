@@ -52,7 +52,7 @@ func (w *writer) followVolume(old, row *api.Volume) {
 	switch {
 	case w.Stack(old.Stack()) != nil:
 	case row == nil:
-		w.deleteSecrets(old.Stack())
+		w.deleteRemains(old.Stack())
 	case !old.Busy() || row.Busy():
 	case w.set >= keepsUndeleted && old.Operation.Release == 0 && row.Exists && isDisposable(row):
 	default: // the stack went during the operation

@@ -42,13 +42,13 @@ func keysOfVolumeSnapshot(row *api.Volume) []string {
 
 // IsNamed reports whether a row has one of some names that a stack declares. They may have placeholders.
 func IsNamed(row *api.Volume, names []string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return mayName(name, row.Name()) })
+	return slices.ContainsFunc(names, func(name string) bool { return spec.MayName(name, row.Name()) })
 }
 
 // MayWrite reports whether the tasks of a service's version may write to some copy of a row's volume.
 func (v View) MayWrite(svc *api.Service, version string, row *api.Volume) bool {
 	return svc.Stack == row.Stack() && slices.ContainsFunc(v.DataOf(svc.Id, version), func(d spec.Data) bool {
-		return d.Writes && mayName(d.Name, row.Name())
+		return d.Writes && spec.MayName(d.Name, row.Name())
 	})
 }
 

@@ -3,7 +3,6 @@ package state
 import (
 	"path"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -22,7 +21,7 @@ func (v View) VolumeUsers(row *api.Volume) (slots []string) {
 		}
 		mounts := func(version string) bool {
 			return slices.ContainsFunc(v.DataOf(slot.ServiceId, version), func(d spec.Data) bool {
-				return mayName(d.Name, row.Name())
+				return spec.MayName(d.Name, row.Name())
 			})
 		}
 		runs := func(t *api.Task) bool { return Live(t) && t.NodeId == row.NodeId && mounts(t.Version) }
@@ -51,7 +50,7 @@ func (v View) Mounters(row *api.Volume) []*api.ServiceSpec {
 	return slices.DeleteFunc(all, func(s *api.ServiceSpec) bool {
 		return !slices.ContainsFunc(s.Task.GetMounts(), func(m *api.Mount) bool {
 			source := spec.SourceOf(stack, s.Name, m)
-			return mayName(source, row.Name()) || m.Type == api.MountBind && spec.Overlap(source, row.Name())
+			return spec.MayName(source, row.Name()) || m.Type == api.MountBind && spec.Overlap(source, row.Name())
 		})
 	})
 }
@@ -75,14 +74,14 @@ func (v View) DeclarationOf(row *api.Volume) Declaration {
 			continue
 		}
 		if slices.ContainsFunc(v.DataOf(svc.Id, svc.Version), func(d spec.Data) bool {
-			return mayName(d.Name, row.Name())
+			return spec.MayName(d.Name, row.Name())
 		}) {
 			return Pinned
 		}
 		for _, m := range svc.Spec.GetTask().GetMounts() {
 			switch ofTask := (api.TaskNames{ID: "*"}).Fill(m.Source) != (api.TaskNames{}).Fill(m.Source); {
 			case m.Type == api.MountTmpfs, m.Type == api.MountBind && !m.Unpinned:
-			case !mayName(path.Clean(m.Source), row.Name()):
+			case !spec.MayName(path.Clean(m.Source), row.Name()):
 			case ofTask:
 				found = OfOneTask
 			default:
@@ -100,28 +99,11 @@ func VolumeSpecOf(stack *api.StackSpec, name string) *api.VolumeSpec {
 	}
 	var best *api.VolumeSpec // of "db-{slot}" and "db-logs-{slot}", the longer one is meant if both match
 	for _, vol := range stack.GetVolumes() {
-		if mayName(vol.Name, name) && len(vol.Name) > len(best.GetName()) {
+		if spec.MayName(vol.Name, name) && len(vol.Name) > len(best.GetName()) {
 			best = vol
 		}
 	}
 	return best
-}
-
-// mayName reports whether a declared name becomes the given one for some values of its placeholders.
-func mayName(declared, name string) bool {
-	if !api.PerTask(declared) {
-		return declared == name
-	}
-	const wild = "\x00"
-	names := api.TaskNames{
-		Slot: wild, Node: wild, ID: wild, Service: wild, Stack: wild, Label: func(string) string { return wild },
-	}
-	parts := strings.Split(names.Fill(declared), wild)
-	rest, ok := strings.CutPrefix(name, parts[0])
-	for i := 1; ok && i < len(parts)-1; i++ {
-		_, rest, ok = strings.Cut(rest, parts[i])
-	}
-	return ok && strings.HasSuffix(rest, parts[len(parts)-1])
 }
 
 // HoldsData reports whether the cluster would lose data, or a slot its place, if a row's node were removed. The trash

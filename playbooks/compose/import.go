@@ -142,6 +142,7 @@ func (im *importer) read(v any, path []string) any {
 		return im.readString(v, path)
 	case map[string]any:
 		im.checkVerbatimKey(path, v)
+		im.checkRenamedKey(path, v)
 		im.checkPinKey(path, v)
 		im.checkCopiesKey(path, v)
 		im.checkBackupKey(path, v)

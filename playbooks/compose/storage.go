@@ -224,6 +224,7 @@ func (im *importer) volume(name string) node {
 	if external {
 		c = fn("volume", as).with("external", word("True"))
 	}
+	c.with("renamed_from", im.renamedFrom(root, definition))
 	c.with("formerly", im.formerly(root, definition)).with("backup", im.backup(root, definition))
 	c.with("copies", copiesOf(definition))
 	if c.with("pin", im.pin(root, definition)); len(c.parts) > 1 {

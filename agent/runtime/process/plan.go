@@ -208,6 +208,7 @@ func (r *Runtime) mount(t *task.Task, l *launch, env map[string]string) error {
 	}
 	for _, m := range t.Spec.Mounts {
 		b := bind{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly, Size: m.Size}
+		variable := "ORCH_MOUNT_" + api.EnvName(cmp.Or(m.Alias, m.Source))
 		switch m.Type {
 		case api.MountVolume:
 			v := volumes[m.Source]
@@ -222,7 +223,7 @@ func (r *Runtime) mount(t *task.Task, l *launch, env map[string]string) error {
 				return err
 			}
 			b.Source = path
-			env["ORCH_MOUNT_"+api.EnvName(m.Source)] = path
+			env[variable] = path
 		case api.MountTmpfs:
 			b.Source = ""
 		case api.MountBind: // Source is the path on the host
@@ -236,7 +237,6 @@ func (r *Runtime) mount(t *task.Task, l *launch, env map[string]string) error {
 			l.Mounts = append(l.Mounts, b)
 			continue
 		}
-		variable := "ORCH_MOUNT_" + api.EnvName(m.Source)
 		if m.Type != api.MountVolume {
 			return fmt.Errorf("cannot mount %q: mounts need root for processes", m.Target)
 		}

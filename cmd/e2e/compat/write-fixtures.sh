@@ -100,6 +100,7 @@ if has backup; then
 	orch backup target add disk /tmp/target --save-key /tmp/disk.key
 	orch run -d saved.star
 	orch backup run saved/data
+	if says rename orch volume --help; then orch volume rename saved/data files; fi
 	orch operator add team --role deploy --stack shop --out /tmp/team.json
 	orch operator allow team bind:/srv/shop
 else

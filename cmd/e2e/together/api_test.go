@@ -47,7 +47,8 @@ func (c *cluster) handler() http.Handler {
 		Notify:      func(ctx context.Context, _ *api.Webhook, _ *api.Event) error { return gate.Record(ctx) },
 		NoteEntered: func(string) {},
 		Scaling:     new(scaleloop.Loop).Describe,
-	}, apiconnect.Uncompressed(), connect.WithInterceptors(audit.Interceptor{}, clusterapi.Worded{}))
+	}, apiconnect.Uncompressed(), connect.WithInterceptors(audit.Interceptor{}, clusterapi.Worded{}),
+		connect.WithInterceptors(clusterapi.ResolveVolumes(store{c}.View)))
 	return h
 }
 

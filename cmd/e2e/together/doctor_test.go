@@ -168,8 +168,8 @@ func (c *cluster) advice(id, text string) (lines []string) {
 // goodVersion returns the line that deploys a stack with a working image, and nothing that may keep it from starting.
 func (c *cluster) goodVersion(stack string) string {
 	kept := slices.DeleteFunc(slices.Clone(c.playbooks[stack]), func(f string) bool {
-		return strings.Contains(f, "=") && !strings.HasPrefix(f, "copies=") ||
-			slices.Contains([]string{"key", "canary", "needs-shop", "large", "near", "ssd", "--no-start"}, f)
+		return strings.Contains(f, "=") && !strings.HasPrefix(f, "copies=") && !strings.HasPrefix(f, "volume=") ||
+			slices.Contains([]string{"key", "canary", "needs-shop", "large", "near", "ssd", "--no-start", "renamed"}, f)
 	})
 	return "deploy " + stack + " " + strings.Join(kept, " ")
 }

@@ -51,6 +51,7 @@ var steps = []step{
 	{"CancelVolumeOperation", 3, "orch volume move VOLUME --cancel"},
 	{"ImportVolume", 4, "import VOLUME"},
 	{"RestoreVolume", 8, "orch volume {restore|recover|restore --as VOLUME} VOLUME --detach"},
+	{"RenameVolume", 4, "orch volume rename STACK/{data|data|store|store-1} {data|store|store-1} {|--replace}"},
 	{"RemoveVolume", 3, "orch volume rm VOLUME"},
 	{"UndeleteVolume", 4, "orch volume undelete COPY"},
 	{"PurgeVolume", 2, "orch volume purge COPY"},
@@ -115,6 +116,7 @@ var stacks = []string{"shop", "team-app", "team-pr"}
 
 // features has a pattern for each feature of testdata/app.star.
 var features = []string{
+	"{volume=store|volume=store renamed|volume=store-N renamed||||||}",
 	"{db|db|db|}", "{sleeps|}", "{db-sleeps|}", "{backup|}", "{canary|||}", "{migrate|||}", "{snapshot|||}",
 	"{report|||}", "{upgrade|||}", "{pauses|||||}", "{large|||}", "{ssd|||||}", "{bind||||}", "{key||}",
 	"{registry|||||||}", "{port=8001||}", "{host=www||}", "{take-over=STACK|||||||||}", "{--force|||||||}",

@@ -58,8 +58,9 @@ func (c *cluster) checkNothingIsLeft() {
 		}
 	}
 	for _, stack := range slices.Sorted(maps.Keys(c.kept)) {
-		try("orch backup rm %s/data --all", stack)
-		try("orch backup rm %s/uploads --all", stack)
+		for _, id := range c.State.View().BackupSubjects(stack + "/") {
+			try("orch backup rm %s --all", id)
+		}
 		try("orch secret rm %s/password", stack)
 	}
 	for _, stack := range stacks {

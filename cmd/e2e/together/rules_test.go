@@ -48,6 +48,8 @@ func sharedClaim(a, b *api.Service) string {
 // isAsked reports whether the entry that is being applied may give up or choose the data of a row.
 func (c *cluster) isAsked(row *api.Volume) bool {
 	switch c.caller.method {
+	case "RenameVolume":
+		return true
 	case "RemoveVolume", "UndeleteVolume", "PurgeVolume", "AdoptVolume", "AbandonVolume", "DeleteNode", "RestoreVolume":
 		return true
 	}

@@ -32,6 +32,7 @@ var effects = map[string]string{
 	api.EffectInPlace:    "no task restarts",
 	api.EffectReload:     "tasks reload their files",
 	api.EffectNone:       "",
+	api.EffectRename:     "renamed; keeps its data",
 	api.EffectKeepsValue: "keeps its value: the length only applies to a new one, from `orch secret rotate`",
 }
 

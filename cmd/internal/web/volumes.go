@@ -75,7 +75,7 @@ func (v *volumesView) table(
 			users.Note = "nothing"
 		}
 		return row{copyID(c), []cell{
-			{Text: c.Id, Address: pathOf("volume", c.Id)}, v.stateCell(ctx, cs, l, c),
+			{Text: cmp.Or(c.RenamedTo, c.Id), Address: pathOf("volume", c.Id)}, v.stateCell(ctx, cs, l, c),
 			{Links: nodeLinks(cs, c.Node)}, {Text: sizes.text(c)}, users, lastBackupCell(backups, c),
 		}}
 	})

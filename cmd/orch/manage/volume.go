@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -31,7 +32,7 @@ removed or replaced stays in the trash for 48 hours.`,
 	}
 	cmd.AddCommand(volumeLs(), volumeInspect(), volumeRm(), volumeUndelete(), volumePurge())
 	cmd.AddCommand(volumeMove(), volumeAdopt(), volumeAbandon(), volumeExport(), volumeImport())
-	cmd.AddCommand(volumeRestore(), volumeRecover())
+	cmd.AddCommand(volumeRestore(), volumeRecover(), volumeRename())
 	return cmd
 }
 
@@ -84,7 +85,11 @@ func volumeTable(all []*api.VolumeStatus) *cli.Table {
 	t := &cli.Table{Header: []string{"VOLUME", "NODE", "USED BY", "SIZE", "STATE", "WHY", "RUNTIME", "PLACE"}, Wide: 6}
 	for _, v := range all {
 		state, why := render.VolumeState(v)
-		t.Add(v.Id, v.Node, strings.Join(v.Slots, " "), render.VolumeSize(v), state, why, v.Runtime, v.Place)
+		if why == "" && v.RenamedTo != "" {
+			why = "stored as " + v.Id
+		}
+		t.Add(cmp.Or(v.RenamedTo, v.Id), v.Node, strings.Join(v.Slots, " "), render.VolumeSize(v), state, why,
+			v.Runtime, v.Place)
 	}
 	return t
 }
@@ -110,7 +115,9 @@ func volumeInspect() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			all = slices.DeleteFunc(all, func(v *api.VolumeStatus) bool { return v.Id != args[0] })
+			all = slices.DeleteFunc(all, func(v *api.VolumeStatus) bool {
+				return v.Id != args[0] && v.RenamedTo != args[0]
+			})
 			if len(all) == 0 {
 				return fmt.Errorf("there is no volume %q; `orch volume ls` lists them", args[0])
 			}

@@ -114,6 +114,9 @@ const (
 	// ClusterServiceAdoptVolumeProcedure is the fully-qualified name of the ClusterService's
 	// AdoptVolume RPC.
 	ClusterServiceAdoptVolumeProcedure = "/orch.v1.ClusterService/AdoptVolume"
+	// ClusterServiceRenameVolumeProcedure is the fully-qualified name of the ClusterService's
+	// RenameVolume RPC.
+	ClusterServiceRenameVolumeProcedure = "/orch.v1.ClusterService/RenameVolume"
 	// ClusterServiceAbandonVolumeProcedure is the fully-qualified name of the ClusterService's
 	// AbandonVolume RPC.
 	ClusterServiceAbandonVolumeProcedure = "/orch.v1.ClusterService/AbandonVolume"
@@ -394,6 +397,8 @@ type ClusterServiceClient interface {
 	PurgeVolume(context.Context, *connect.Request[api.VolumeRequest]) (*connect.Response[api.VolumeResponse], error)
 	// AdoptVolume makes a copy that a node holds the data of its volume: an unowned one, or one of several.
 	AdoptVolume(context.Context, *connect.Request[api.VolumeRequest]) (*connect.Response[api.VolumeResponse], error)
+	// RenameVolume gives a volume another name, as a new release of its stack. Its id stays, and requests accept both.
+	RenameVolume(context.Context, *connect.Request[api.RenameVolumeRequest]) (*connect.Response[api.ApplyResponse], error)
 	// AbandonVolume gives up data that is missing or out of reach, so that its tasks start on an empty volume.
 	AbandonVolume(context.Context, *connect.Request[api.VolumeRequest]) (*connect.Response[api.VolumeResponse], error)
 	// PlanVolumeMove returns what MoveVolume would move, and where, or why it can't.
@@ -708,6 +713,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceAdoptVolumeProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("AdoptVolume")),
+			connect.WithClientOptions(opts...),
+		),
+		renameVolume: connect.NewClient[api.RenameVolumeRequest, api.ApplyResponse](
+			httpClient,
+			baseURL+ClusterServiceRenameVolumeProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("RenameVolume")),
 			connect.WithClientOptions(opts...),
 		),
 		abandonVolume: connect.NewClient[api.VolumeRequest, api.VolumeResponse](
@@ -1235,6 +1246,7 @@ type clusterServiceClient struct {
 	undeleteVolume        *connect.Client[api.VolumeRequest, api.VolumeResponse]
 	purgeVolume           *connect.Client[api.VolumeRequest, api.VolumeResponse]
 	adoptVolume           *connect.Client[api.VolumeRequest, api.VolumeResponse]
+	renameVolume          *connect.Client[api.RenameVolumeRequest, api.ApplyResponse]
 	abandonVolume         *connect.Client[api.VolumeRequest, api.VolumeResponse]
 	planVolumeMove        *connect.Client[api.MoveVolumeRequest, api.VolumeMove]
 	moveVolume            *connect.Client[api.MoveVolumeRequest, api.VolumeMove]
@@ -1457,6 +1469,11 @@ func (c *clusterServiceClient) PurgeVolume(ctx context.Context, req *connect.Req
 // AdoptVolume calls orch.v1.ClusterService.AdoptVolume.
 func (c *clusterServiceClient) AdoptVolume(ctx context.Context, req *connect.Request[api.VolumeRequest]) (*connect.Response[api.VolumeResponse], error) {
 	return c.adoptVolume.CallUnary(ctx, req)
+}
+
+// RenameVolume calls orch.v1.ClusterService.RenameVolume.
+func (c *clusterServiceClient) RenameVolume(ctx context.Context, req *connect.Request[api.RenameVolumeRequest]) (*connect.Response[api.ApplyResponse], error) {
+	return c.renameVolume.CallUnary(ctx, req)
 }
 
 // AbandonVolume calls orch.v1.ClusterService.AbandonVolume.
@@ -1916,6 +1933,8 @@ type ClusterServiceHandler interface {
 	PurgeVolume(context.Context, *connect.Request[api.VolumeRequest]) (*connect.Response[api.VolumeResponse], error)
 	// AdoptVolume makes a copy that a node holds the data of its volume: an unowned one, or one of several.
 	AdoptVolume(context.Context, *connect.Request[api.VolumeRequest]) (*connect.Response[api.VolumeResponse], error)
+	// RenameVolume gives a volume another name, as a new release of its stack. Its id stays, and requests accept both.
+	RenameVolume(context.Context, *connect.Request[api.RenameVolumeRequest]) (*connect.Response[api.ApplyResponse], error)
 	// AbandonVolume gives up data that is missing or out of reach, so that its tasks start on an empty volume.
 	AbandonVolume(context.Context, *connect.Request[api.VolumeRequest]) (*connect.Response[api.VolumeResponse], error)
 	// PlanVolumeMove returns what MoveVolume would move, and where, or why it can't.
@@ -2226,6 +2245,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceAdoptVolumeProcedure,
 		svc.AdoptVolume,
 		connect.WithSchema(clusterServiceMethods.ByName("AdoptVolume")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceRenameVolumeHandler := connect.NewUnaryHandler(
+		ClusterServiceRenameVolumeProcedure,
+		svc.RenameVolume,
+		connect.WithSchema(clusterServiceMethods.ByName("RenameVolume")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceAbandonVolumeHandler := connect.NewUnaryHandler(
@@ -2778,6 +2803,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServicePurgeVolumeHandler.ServeHTTP(w, r)
 		case ClusterServiceAdoptVolumeProcedure:
 			clusterServiceAdoptVolumeHandler.ServeHTTP(w, r)
+		case ClusterServiceRenameVolumeProcedure:
+			clusterServiceRenameVolumeHandler.ServeHTTP(w, r)
 		case ClusterServiceAbandonVolumeProcedure:
 			clusterServiceAbandonVolumeHandler.ServeHTTP(w, r)
 		case ClusterServicePlanVolumeMoveProcedure:
@@ -3061,6 +3088,10 @@ func (UnimplementedClusterServiceHandler) PurgeVolume(context.Context, *connect.
 
 func (UnimplementedClusterServiceHandler) AdoptVolume(context.Context, *connect.Request[api.VolumeRequest]) (*connect.Response[api.VolumeResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.AdoptVolume is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) RenameVolume(context.Context, *connect.Request[api.RenameVolumeRequest]) (*connect.Response[api.ApplyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.RenameVolume is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) AbandonVolume(context.Context, *connect.Request[api.VolumeRequest]) (*connect.Response[api.VolumeResponse], error) {

@@ -22,6 +22,9 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 		return nil, err
 	}
 	d.settleOwnSecrets(v)
+	if err := d.resolveVolumes(v); err != nil {
+		return nil, err
+	}
 	isTeamContent := false
 	if b.Admit != nil {
 		holder, err := b.Admit(ctx, v, stack)
@@ -95,6 +98,9 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	b.keepSecretModes(ctx, v, old, d)
 	d.Warnings = append(d.Warnings, missingSnapshots(old, d.Release)...)
 	d.settleSource(v)
-	d.Changes = spec.Changes(old, stack)
+	for _, p := range d.Volumes {
+		p.Name = d.names.Declared(p.Name)
+	}
+	d.Changes = d.names.Changes(old, stack)
 	return d, nil
 }

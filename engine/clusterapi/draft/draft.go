@@ -18,6 +18,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/rename"
 )
 
 // Builder makes drafts. Rotate, Scale, RemoveService and the rollbacks need only View and Key.
@@ -74,6 +75,7 @@ type Draft struct {
 	Snapshots []*api.Volume
 
 	switched *api.ChangeVolumes // makes Snapshots the data of their volumes; nil: the data stays
+	names    *rename.Names
 
 	bundle  *api.Bundle
 	secrets []*api.SecretValue
@@ -130,7 +132,7 @@ func (d *Draft) put() *api.PutRelease {
 	}
 	return &api.PutRelease{
 		Release: d.Release, Bundle: d.bundle, Versions: versions, Secrets: d.secrets, BaseRelease: d.Base,
-		KeepStopped: d.KeepStopped, Volumes: d.switched,
+		KeepStopped: d.KeepStopped, Volumes: d.switched, VolumeNames: d.names.Row(),
 	}
 }
 

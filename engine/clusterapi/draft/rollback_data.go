@@ -138,7 +138,8 @@ func snapshotted(r, target *api.Release) (names []string) {
 			continue
 		}
 		for _, name := range spec.Find(r.Spec.Services, step.Service).GetUpdate().GetSnapshot() {
-			if spec.DeclaredVolume(target.Spec, name) != nil {
+			isSame := func(vol *api.VolumeSpec) bool { return spec.IsSameVolume(vol.Name, name) }
+			if slices.ContainsFunc(target.Spec.Volumes, isSame) {
 				names = append(names, name)
 			}
 		}

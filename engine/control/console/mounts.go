@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,7 +44,7 @@ func addMounts(v state.View, c *api.StartConsole, declared *api.TaskSpec) (notes
 		if why != "" {
 			notes = append(notes, what+" is not mounted: "+why)
 			if isProcess && m.Type == api.MountVolume {
-				variable := "ORCH_MOUNT_" + api.EnvName(names.Fill(m.Source))
+				variable := "ORCH_MOUNT_" + api.EnvName(names.Fill(cmp.Or(m.Alias, m.Source)))
 				proto.Merge(c.Task, &api.TaskSpec{Env: map[string]string{variable: nowhere}})
 			}
 			continue

@@ -67,7 +67,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"Sidecar":       {examined: "task", harmless: "name start restart"},
 	"HostPort":      {examined: "port protocol", harmless: "target host_ip"},
 	"PortSpec":      {examined: "publish protocol mode host_ip", harmless: "target proxy_protocol name"},
-	"Mount":         {examined: "type source read_only create", harmless: "target size shared mode unpinned"},
+	"Mount":         {examined: "type source read_only create", harmless: "target size shared mode unpinned alias"},
 	"FileRef":       {examined: "name", harmless: "path mode digest value_only on_change default_mode writable"},
 	// A health check only connects to its task, and follows no redirect.
 	"HealthCheck": {
@@ -90,7 +90,8 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"LogPolicy":   {examined: "driver options"},
 	"NetworkSpec": {examined: "name subnet external labels", harmless: "encrypted internal shared"},
 	"VolumeSpec": {
-		examined: "name driver options external formerly", harmless: "on_remove shared owner unpinned backup copies",
+		examined: "name driver options external formerly",
+		harmless: "on_remove shared owner unpinned backup copies renamed_from",
 	},
 	// Each volume has its own repository, and the commands run in the stack's own tasks.
 	"BackupSpec": {

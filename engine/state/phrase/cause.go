@@ -14,6 +14,8 @@ var (
 	Restart         = with1[string]("restart", "restart %s")
 	Update          = with2[string, string]("update", "update %s: %s")
 	Remove          = with1[string]("remove", "remove %s")
+	RenameVolume    = with2[string, string]("rename_volume", "rename volume %s to %s")
+	ReplaceVolume   = with2[string, string]("replace_volume", "rename volume %s to %s --replace")
 	RotateSecret    = with1[string]("rotate_secret", "rotate secret %s")
 )
 

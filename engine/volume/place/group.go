@@ -112,7 +112,7 @@ func MembersOf(svc *api.ServiceSpec) []Member {
 
 // nameFor returns the name of a slot's data, in which only placeholders for the node are left.
 func nameFor(d spec.Data, key string) string {
-	return strings.ReplaceAll(d.Name, api.TaskPlaceholder("slot"), key)
+	return api.SettleRenamed(strings.ReplaceAll(d.Name, api.TaskPlaceholder("slot"), key))
 }
 
 // NameOf returns the name that data has for a slot.

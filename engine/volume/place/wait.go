@@ -63,7 +63,7 @@ func InUse(v state.View, svc *api.Service, t *api.Task) *api.Phrase {
 			continue
 		}
 		for _, old := range v.ServicesOf(svc.Stack) {
-			if !old.Removed || !spec.Mounts(old.Spec.Task, m.Source) {
+			if !old.Removed || !spec.MountsSame(old.Spec.Task, m.Source) {
 				continue
 			}
 			name := state.NamesOf(v, t).Fill(m.Source)

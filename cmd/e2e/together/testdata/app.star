@@ -13,7 +13,11 @@ def _value(key, default = None):
 
 image = _on("registry", "127.0.0.1:5000/", "") + "app:" + _value("tag", "1")
 size = resources(memory = _on("large", "2Gi", "64Mi"), memory_limit = "2Gi")
-data = volume("data", backup = _on("backup", backup("off", every = "6h")))
+data = volume(
+    _value("volume", "data").replace("N", task.slot),
+    backup = _on("backup", backup("off", every = "6h")),
+    renamed_from = _on("renamed", "data"),
+)
 uploads = volume(
     "uploads",
     shared = "shared" in features,

@@ -1,0 +1,56 @@
+package manage
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
+	"orch/engine/api"
+)
+
+func volumeRename() *cobra.Command {
+	var timeout time.Duration
+	var replace bool
+	cmd := &cobra.Command{
+		Use: "rename STACK/OLD NEW", Short: "Give a volume another name, and keep its data",
+		Long: `Rename a volume with all its copies, its trash and its backups. Then use the new
+name in the playbook. volume("NEW", renamed_from = "OLD") does both in one step.
+
+Nothing is copied, and tasks keep running. The old name still refers to the same
+data, so that rollbacks find it, and no other volume can take that name.
+
+If you have already deployed the new name and got an empty volume, --replace
+puts that one in the trash, and restarts its tasks with the data of OLD.`,
+		Example: "  orch volume rename shop/data pgdata\n  orch volume rename shop/data pgdata --replace",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if err := cli.Exactly("a volume, STACK/OLD", "its new name")(cmd, args); err != nil {
+				return err
+			}
+			return volumeArg(cmd, args[:1])
+		},
+		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+			stack, _, _ := strings.Cut(args[0], "/")
+			name := strings.TrimPrefix(args[1], stack+"/")
+			request := &api.RenameVolumeRequest{Volume: args[0], Name: name, Replace: replace}
+			r, err := client.RenameVolume(cmd.Context(), connect.NewRequest(request))
+			if connect.CodeOf(err) == connect.CodeUnimplemented {
+				return errors.New("the cluster's engines are too old to rename volumes: `orch upgrade` upgrades them")
+			} else if err != nil {
+				return err
+			}
+			if replace {
+				return follow(cmd, client, r.Msg, timeout)
+			}
+			return cli.Report(cmd, nil, "Volume %s is now named %s. Use that name in the playbook; the old one still "+
+				"refers to the same data.", args[0], name)
+		}),
+	}
+	cmd.Flags().BoolVar(&replace, "replace", false, "put an existing volume NEW in the trash")
+	timeoutFlag(cmd, &timeout)
+	return cmd
+}

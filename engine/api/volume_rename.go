@@ -1,0 +1,72 @@
+package api
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A volume that is named per task may stand for some renamed ones. In a release, its name then ends with a list of
+// them: data-${orch:task:slot}${orch:task:renamed:data-1=data}. Only the engine writes this, and it is never in a path.
+const renamedPrefix = taskPrefix + "renamed:"
+
+var renamedList = regexp.MustCompile(`^([^/]+?)` + regexp.QuoteMeta(renamedPrefix) + `([\w.,=-]+)\}$`)
+
+// JoinRenamed adds to a name with placeholders the stored names of its renamed volumes, by the names that it yields.
+func JoinRenamed(name string, stored map[string]string) string {
+	if len(stored) == 0 {
+		return name
+	}
+	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		pairs = append(pairs, key+"="+stored[key])
+	}
+	return name + renamedPrefix + strings.Join(pairs, ",") + "}"
+}
+
+// SplitRenamed is the inverse of JoinRenamed.
+func SplitRenamed(text string) (name string, stored map[string]string) {
+	if !strings.Contains(text, renamedPrefix) {
+		return text, nil
+	}
+	m := renamedList.FindStringSubmatch(text)
+	if m == nil {
+		return text, nil
+	}
+	stored = map[string]string{}
+	for pair := range strings.SplitSeq(m[2], ",") {
+		key, value, _ := strings.Cut(pair, "=")
+		stored[key] = value
+	}
+	return m[1], stored
+}
+
+// SettleRenamed returns the stored name for a result of JoinRenamed whose placeholders are all filled in, and any other
+// text as it is.
+func SettleRenamed(text string) string {
+	switch name, stored := SplitRenamed(text); {
+	case PerTask(name):
+		return text
+	case stored[name] != "":
+		return stored[name]
+	default:
+		return name
+	}
+}
+
+// Stored returns the name under which the volume with a present or earlier name is stored.
+func (n *VolumeNames) Stored(name string) string {
+	if stored := n.GetAliases()[name]; stored != "" {
+		return stored
+	}
+	return name
+}
+
+// Present returns the newest name of the volume that is stored under a name.
+func (n *VolumeNames) Present(stored string) string {
+	if name := n.GetNewest()[stored]; name != "" {
+		return name
+	}
+	return stored
+}

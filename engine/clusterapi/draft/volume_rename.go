@@ -1,0 +1,111 @@
+package draft
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/api/volumeop"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+	"orch/engine/volume/rename"
+)
+
+// resolveVolumes gives the volumes of a draft their stored names, so that all later checks see the data that tasks get.
+func (d *Draft) resolveVolumes(v state.View) error {
+	if d.names == nil {
+		d.names = rename.Of(v, d.Release.Stack)
+	}
+	if err := d.names.Resolve(d.Release.Spec); err != nil {
+		return refusal(Invalid, err)
+	}
+	if d.bundle != nil {
+		d.Warnings = append(d.Warnings, d.names.Warnings...)
+	}
+	return nil
+}
+
+// RenameVolume returns a draft that gives a volume another name. If services mount a volume of that name, they switch
+// to the data as in a rollback with data, which is never rolled back: the other volume is in the trash by then.
+func (b *Builder) RenameVolume(
+	ctx context.Context, r *api.RenameVolumeRequest, by string, now time.Time,
+) (*Draft, error) {
+	v := b.View()
+	stack, from, _ := strings.Cut(r.Volume, "/")
+	refuse := func(err error) (*Draft, error) {
+		return nil, refusal(Blocked, fmt.Errorf("cannot rename volume %q: %w", r.Volume, err))
+	}
+	st := v.Stack(stack)
+	if st == nil && !v.HasVolumes(stack) {
+		return nil, &Missing{"stack", stack}
+	} else if st == nil || st.Removed {
+		return refuse(fmt.Errorf("its stack was removed: deploy it with volume(%q, renamed_from = %q)", r.Name, from))
+	}
+	d := revision(v, st)
+	d.names, d.KeepStopped, d.Release.CausePhrase = rename.Of(v, stack), st.Stopped, phrase.RenameVolume(from, r.Name)
+	displaced, isMounted := d.names.Displaced(from, r.Name)
+	if err := d.names.Rename(from, r.Name, ""); err != nil {
+		return refuse(err)
+	}
+	if err := checkAtRest(v, stack); err != nil {
+		return refuse(err)
+	}
+	if isMounted {
+		d.Release.CausePhrase = phrase.ReplaceVolume(from, r.Name)
+	}
+	if len(displaced) > 0 || isMounted {
+		if err := d.displace(v, r, displaced, state.NewTrash(phrase.TrashRenamedOver(r.Volume), by, now)); err != nil {
+			return refuse(err)
+		}
+	}
+	if _, err := b.complete(ctx, d); err != nil {
+		return nil, err
+	}
+	d.Base = st.Release // the names are from this view
+	return d, nil
+}
+
+// checkAtRest returns an error if a release would interrupt something in a stack.
+func checkAtRest(v state.View, stack string) error {
+	for _, row := range v.VolumesOf(stack) {
+		if row.Busy() {
+			return fmt.Errorf("the %s of volume %q is in progress: wait for its end, or cancel it with `%s`",
+				volumeop.Of(row.Operation).Noun, row.Id, volumeop.CancelCommand(row))
+		}
+	}
+	if r := v.Underway(stack); r != nil && !v.Stack(stack).Stopped {
+		return fmt.Errorf("release %d is in progress: wait for its end, or stop the stack with `orch stack stop %s`",
+			r.Number, stack)
+	}
+	return nil
+}
+
+// displace puts the copies of the volume that loses its name into the trash.
+func (d *Draft) displace(v state.View, r *api.RenameVolumeRequest, rows []*api.Volume, trash *api.VolumeTrash) error {
+	id := v.StoredVolume(r.Volume)
+	if !slices.ContainsFunc(v.Copies(id), func(row *api.Volume) bool { return row.Exists && !row.InTrash() }) {
+		return fmt.Errorf("it has no data to replace volume %q with: undelete or restore it first", r.Name)
+	}
+	if !r.Replace {
+		return fmt.Errorf("the stack already has a volume %q: --replace puts that in the trash, and restarts its "+
+			"tasks with the data of %q", r.Name, r.Volume)
+	}
+	change := &api.ChangeVolumes{}
+	for _, row := range rows {
+		if n := v.Node(row.NodeId); n != nil && !state.KnowsRows(n) {
+			return fmt.Errorf("node %q is too old to keep volume %q in the trash: run `orch upgrade`", n.Name, row.Id)
+		}
+		row = proto.CloneOf(row)
+		row.Trash = proto.CloneOf(trash)
+		row.Trash.Until = nil // it may have the only copy of what was written since the name changed
+		change.Put, d.switched = append(change.Put, row), change
+		d.Warnings = append(d.Warnings, fmt.Sprintf("The data that %s has had on %s goes to the trash, and stays "+
+			"there until an admin runs `orch volume purge %[1]s`.", row.Id, row.NodeName))
+	}
+	return nil
+}

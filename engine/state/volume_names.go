@@ -1,0 +1,53 @@
+package state
+
+import (
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+)
+
+// RenamesVolumes is the command set since which volumes can be renamed.
+const RenamesVolumes = 12
+
+// VolumeNames returns the names of a stack's renamed volumes, or nil if it has none. The stack may be gone.
+func (v View) VolumeNames(stack string) *api.VolumeNames {
+	return get[*api.VolumeNames](v, volumeNamesTable, stack)
+}
+
+// StoredVolume returns the id of a volume that is given as STACK/NAME, with any of its names.
+func (v View) StoredVolume(id string) string {
+	stack, name, _ := strings.Cut(id, "/")
+	if stored := v.VolumeNames(stack).Stored(name); stored != name {
+		return api.VolumeID(stack, stored)
+	}
+	return id
+}
+
+// putVolumeNames stores the names that come with a release. Only releases change them, so the check of the release's
+// base guards them too.
+func (w *writer) putVolumeNames(stack string, names *api.VolumeNames) {
+	switch {
+	case names == nil || w.set < RenamesVolumes:
+	case len(names.Aliases) == 0:
+		w.deleteVolumeNames(stack)
+	default:
+		names = proto.CloneOf(names)
+		names.Stack = stack
+		w.put(volumeNamesTable, names)
+	}
+}
+
+func (w *writer) deleteVolumeNames(stack string) {
+	if old := w.VolumeNames(stack); old != nil {
+		w.delete(volumeNamesTable, old)
+	}
+}
+
+// deleteRemains deletes what a stack that is gone has kept only for its volumes and backups, once they are gone too.
+func (w *writer) deleteRemains(stack string) {
+	if w.deleteSecrets(stack); !w.hasVolumes(stack) {
+		w.deleteVolumeNames(stack)
+	}
+}
