@@ -44,6 +44,14 @@ func TestWhatEndsAConsole(t *testing.T) {
 	}
 }
 
+func TestAConsoleOutlastsAShortSilenceOfItsNode(t *testing.T) {
+	c := play(t, func(c *cluster) {
+		c.mustRun(t, "deploy shop ssd", "console shop/web", "down n2", "wait 5s", "up n2", "wait 1m")
+		require.Len(t, c.State.View().Consoles(), 1)
+	})
+	require.NoError(t, c.fault)
+}
+
 func TestAConsoleAwayFromItsDataMakesNoCopy(t *testing.T) {
 	c := play(t, func(c *cluster) {
 		c.mustRun(t, "deploy shop db")

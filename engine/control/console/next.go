@@ -12,26 +12,33 @@ import (
 // maxAge is how long a console may stay open.
 const maxAge = 24 * time.Hour
 
+// downTimeout is how long the node of a console may count as down. One that is merely slow to find a new leader still
+// has its tunnels.
+const downTimeout = 30 * time.Second
+
 // Next returns the command that stops the consoles which are in the way or too old, and deletes the ones that are over.
 // The node ends a console with its tunnel. A node that was down removes the deleted ones when it is back.
 func Next(v state.View, now time.Time) (due []*api.Command, wake time.Time) {
 	c := &api.Changes{}
+	hasPassed := func(at time.Time) bool {
+		if now.Before(at) && (wake.IsZero() || at.Before(wake)) {
+			wake = at
+		}
+		return !now.Before(at)
+	}
 	for _, t := range v.Consoles() {
-		if !state.Live(t) || v.Node(t.NodeId).GetStatus() != api.NodeUp {
+		n := v.Node(t.NodeId)
+		if !state.Live(t) || n == nil || n.Status != api.NodeUp && hasPassed(n.StatusSince.AsTime().Add(downTimeout)) {
 			c.DeleteTasks = append(c.DeleteTasks, t.Id)
 			continue
 		}
-		end, why := t.CreatedAt.AsTime().Add(maxAge), obstructs(v, t)
-		if !now.Before(end) {
+		why := obstructs(v, t)
+		if hasPassed(t.CreatedAt.AsTime().Add(maxAge)) {
 			why = phrase.ConsoleExpired(int(maxAge.Hours()))
 		}
-		switch {
-		case !state.Wanted(t):
-		case why != nil:
+		if why != nil && state.Wanted(t) {
 			c.Change = append(c.Change,
 				&api.TaskChange{Id: t.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP, StopReasonPhrase: why})
-		case wake.IsZero() || end.Before(wake):
-			wake = end
 		}
 	}
 	if len(c.Change)+len(c.DeleteTasks) > 0 {
