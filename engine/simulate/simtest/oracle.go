@@ -122,14 +122,20 @@ func (o *Oracle) isOfHost(t *api.Task, u simulate.Use) bool {
 			return !m.ReadOnly && api.VolumeID(svc.Stack, m.Source) == u.ID
 		})
 	}
-	var playbook *api.StackSpec // the newest one with the task's version
+	return u.Kind == api.VolumeFolder && u.ReadOnly &&
+		(isOfNode(t.SlotId) || !slices.ContainsFunc(o.playbookOf(t).GetServices(), writes))
+}
+
+// playbookOf returns the newest playbook with a task's version, or nil.
+func (o *Oracle) playbookOf(t *api.Task) (playbook *api.StackSpec) {
+	v := o.world.State.View()
+	svc := v.Service(t.ServiceId)
 	for _, r := range v.Releases(svc.GetStack()) {
 		if r.Number <= svc.GetRelease() && simulate.VersionOf(r.Spec, svc.GetName()) == t.Version {
 			playbook = r.Spec
 		}
 	}
-	return u.Kind == api.VolumeFolder && u.ReadOnly &&
-		(isOfNode(t.SlotId) || !slices.ContainsFunc(playbook.GetServices(), writes))
+	return playbook
 }
 
 // checkData checks that a task starts with the data that it should have, and notes that it has it.
@@ -222,7 +228,7 @@ func (o *Oracle) releaseHosts() {
 }
 
 // isDue reports whether a task whose slot has no data yet must get this data instead of an empty volume. It needn't if
-// each node has its own: that of a global service, or that of another slot of the task's service.
+// each node has its own: that of a global service, of another slot of the task's service, or see isKeptApart.
 func (o *Oracle) isDue(t *api.Task, d *dataset) bool {
 	v := o.world.State.View()
 	if isOfNode(t.SlotId) { // its service may have another mode by now
@@ -234,8 +240,20 @@ func (o *Oracle) isDue(t *api.Task, d *dataset) bool {
 	return !slices.ContainsFunc(d.slots, func(slot string) bool {
 		_, key, _ := strings.Cut(slot, ".")
 		heir := state.SlotID(t.ServiceId, key) // the slot itself, or the one that succeeds it in a renamed service
-		return isOfNode(slot) || heir != t.SlotId && (heir == slot || state.Declared(v.Slot(heir)))
+		return isOfNode(slot) || o.isKeptApart(t, slot, d.id) ||
+			heir != t.SlotId && (heir == slot || state.Declared(v.Slot(heir)))
 	})
+}
+
+// isKeptApart reports whether a task's playbook gives each node a copy of a volume, and still mounts it in the service
+// of another slot. The data of a service that was renamed or removed stays due.
+func (o *Oracle) isKeptApart(t *api.Task, slot, id string) bool {
+	playbook := o.playbookOf(t)
+	stack, name, _ := strings.Cut(id, "/")
+	return spec.DeclaredVolume(playbook, name).GetCopies() == api.CopiesPerNode &&
+		slices.ContainsFunc(playbook.Services, func(s *api.ServiceSpec) bool {
+			return strings.HasPrefix(slot, spec.ServiceID(stack, s.Name)+".") && spec.Mounts(s.Task, name)
+		})
 }
 
 // HasChoice reports whether a slot has never had a volume, while slots that were scaled away have left several copies
