@@ -10,6 +10,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/volume/place"
+	"orch/engine/volume/rename"
 )
 
 // Held returns what a row's node says about its copy right now, or nil if that is unknown.
@@ -19,6 +20,7 @@ type Held func(row *api.Volume) *api.HostVolume
 type mountCheck struct {
 	view       state.View
 	ledger     *place.Ledger
+	names      *rename.Names
 	held       Held
 	old, next  *api.StackSpec
 	isRollback bool
@@ -28,6 +30,7 @@ type mountCheck struct {
 type detachment struct {
 	service     *api.ServiceSpec
 	target      string
+	source      string // of the mount before the release, if that is known
 	rows        []*api.Volume
 	instead     *api.Mount // what is at the target after the release, or nil
 	movedTo     string     // another target that has the data after the release, or ""
@@ -40,7 +43,7 @@ type detachment struct {
 func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 	c := &mountCheck{
 		view: v, ledger: place.NewLedger(v), held: held, old: running(v, d.Release.Stack), next: d.Release.Spec,
-		isRollback: d.isRollback,
+		names: d.names, isRollback: d.isRollback,
 	}
 	add := func(x detachment) {
 		if len(x.rows) > 0 {
@@ -96,7 +99,7 @@ func (c *mountCheck) successor(svc *api.ServiceSpec, m *api.Mount, added []*api.
 
 // changed returns what a mount of a service loses when the service becomes next.
 func (c *mountCheck) changed(svc, next *api.ServiceSpec, m *api.Mount) detachment {
-	x := detachment{service: next, target: path.Clean(m.Target)}
+	x := detachment{service: next, target: path.Clean(m.Target), source: m.Source}
 	if x.instead = mountAt(next.Task, x.target); x.instead != nil && c.isSameSource(svc, m, next, x.instead) {
 		return x
 	}

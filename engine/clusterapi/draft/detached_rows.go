@@ -71,7 +71,11 @@ func (c *mountCheck) unmounted(stack *api.StackSpec, rows []*api.Volume) []*api.
 // isSameSource reports whether a mount before the release and one after it lead every slot to the same data.
 func (c *mountCheck) isSameSource(svc *api.ServiceSpec, m *api.Mount, next *api.ServiceSpec, n *api.Mount) bool {
 	from, to := spec.SourceOf(c.old, svc.Name, m), spec.SourceOf(c.next, next.Name, n)
-	if from == to {
+	differs := func(key string) bool {
+		slot := place.Member{Key: key}
+		return slot.NameOf(spec.Data{Name: from}) != slot.NameOf(spec.Data{Name: to})
+	}
+	if from == to || !slices.ContainsFunc(c.keysToCompare(svc, m, n), differs) {
 		return m.Type == n.Type
 	}
 	// A volume with a device is only a name for storage that exists by itself.

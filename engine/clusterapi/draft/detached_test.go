@@ -11,12 +11,14 @@ import (
 	"orch/engine/spec"
 )
 
+// app is like stackOf for services that are separated by commas, and whose names may have placeholders.
+func app(text string) *api.StackSpec {
+	fill := strings.NewReplacer("SLOT", api.TaskPlaceholder("slot"), "NODE", api.TaskPlaceholder("node"),
+		"SERVICE", api.TaskPlaceholder("service"))
+	return stackOf("app", strings.Split(fill.Replace(text), ", ")...)
+}
+
 func TestDetached(t *testing.T) {
-	app := func(text string) *api.StackSpec {
-		fill := strings.NewReplacer("SLOT", api.TaskPlaceholder("slot"), "NODE", api.TaskPlaceholder("node"),
-			"SERVICE", api.TaskPlaceholder("service"))
-		return stackOf("app", strings.Split(fill.Replace(text), ", ")...)
-	}
 	// The position of a word is its target. "!" needs a confirmation, and "=" doesn't.
 	for name, c := range map[string]struct {
 		earlier, runs, action, next, want string
@@ -47,6 +49,10 @@ func TestDetached(t *testing.T) {
 		"another target": {runs: "db data @a", next: "db @a data", want: "! db no longer has a mount at /0"},
 		"the program follows": {runs: "db data @a", next: "db @a data", want: "= db",
 			edit: func(s *api.StackSpec) { s.Services[0].Task.Env = map[string]string{"PGDATA": "/1/pg"} }},
+		"the program follows a rename": {runs: "db data @a", next: "db @a d-SLOT", want: "= db",
+			edit: func(s *api.StackSpec) {
+				s.Volumes[0].RenamedFrom, s.Services[0].Task.Env = "data", map[string]string{"PGDATA": "/1/pg"}
+			}},
 		"dropped":             {runs: "db data, dump data:ro", next: "db, dump data:ro", want: "! db no longer"},
 		"dropped by a reader": {runs: "db data, dump data:ro", next: "db data, dump", want: "= dump no longer"},
 		"removed service":     {runs: "db data, web", next: "web", want: "= db is removed"},
@@ -72,6 +78,7 @@ func TestDetached(t *testing.T) {
 			if c.edit != nil {
 				c.edit(d.Release.Spec)
 			}
+			succeed(t, d.resolveVolumes(w.State.View()))
 			got := d.Detached(w.State.View(), func(*api.Volume) *api.HostVolume {
 				if c.silent {
 					return nil
@@ -85,6 +92,49 @@ func TestDetached(t *testing.T) {
 			require.Len(t, got, 1)
 			require.Contains(t, got[0].Text, c.want[2:])
 			require.Equal(t, c.want[0] == '!', got[0].StartsEmpty)
+		})
+	}
+}
+
+func TestARenameIsAdvisedWhereItKeepsTheData(t *testing.T) {
+	const both = `add renamed_from = "a" to the volume (in Compose, x-orch-renamed-from: a), ` +
+		"or run `orch volume rename app/a b` first."
+	const export = "orch volume export"
+	for _, c := range []struct {
+		runs, next, want  string
+		removed, rollback bool
+	}{
+		{runs: "db a", next: "db b", want: both},
+		{runs: "db a", next: "pg b", want: both},
+		{runs: "db a global", next: "db b global", want: both},
+		{runs: "db a", next: "db b-SLOT", want: "`orch volume rename app/a b-1`"},
+		{runs: "db a-SLOT", next: "db b", want: `renamed_from = "a-1"`},
+		{runs: "db a-SLOT x2", next: "db b-SLOT x2", want: "set the volume's renamed_from to its previous name."},
+		{runs: "db a", next: "db b", removed: true, want: "x-orch-renamed-from: a)."},
+		{runs: "db a", next: "db b", rollback: true, want: "To keep the data, run `orch volume rename app/a b`"},
+		{runs: "db a x2 max=1", next: "db b-SLOT x2", want: export},
+		{runs: "db a-SLOT x2", next: "db b x2", want: export},
+		{runs: "db a, dump a:ro", next: "db b, dump a:ro", want: export},
+		{runs: "db /srv", next: "db b", want: export},
+		{runs: "db ext:a", next: "db b", want: export},
+		{runs: "db a", next: "db ext:b", want: export},
+	} {
+		t.Run(c.runs+" to "+c.next, func(t *testing.T) {
+			w := clusterOf(t, app(c.runs))
+			if c.removed {
+				succeed(t, w.SetStack("app", api.StackRemove))
+				succeed(t, w.Settle())
+			}
+			detached := func(from string) []*api.DetachedData {
+				d := &Draft{Release: &api.Release{Stack: "app", Spec: app(c.next)}, isRollback: c.rollback}
+				d.Release.Spec.Volumes[0].RenamedFrom = from
+				succeed(t, d.resolveVolumes(w.State.View()))
+				return d.Detached(w.State.View(), func(*api.Volume) *api.HostVolume { return nil })
+			}
+			require.Contains(t, detached("")[0].Advice, c.want)
+			if c.want != export {
+				require.Empty(t, detached(app(c.runs).Volumes[0].Name))
+			}
 		})
 	}
 }

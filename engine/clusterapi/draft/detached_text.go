@@ -3,9 +3,12 @@ package draft
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/volume/rename"
 	"orch/internal/bytesize"
 	"orch/internal/prose"
 )
@@ -13,8 +16,8 @@ import (
 // describe returns a detachment as clients get it.
 func (c *mountCheck) describe(x detachment) *api.DetachedData {
 	out := &api.DetachedData{
-		Service: x.service.Name, Path: x.target, Replacement: x.instead.GetSource(), StartsEmpty: x.startsEmpty,
-		Origin: cmp.Or(x.instead.GetOrigin(), x.service.Origin),
+		Service: x.service.Name, Path: x.target, Replacement: c.names.Declared(x.instead.GetSource()),
+		StartsEmpty: x.startsEmpty, Origin: cmp.Or(x.instead.GetOrigin(), x.service.Origin),
 	}
 	var copies []string
 	for _, row := range x.rows {
@@ -67,7 +70,34 @@ func (c *mountCheck) advice(x detachment) string {
 	case !c.isManaged(x.instead):
 		return "Unless the data is there already, copy it first: " + export + " saves it as an archive."
 	}
+	if ways := c.waysToRename(x); len(ways) > 0 {
+		return "To keep the data, " + strings.Join(ways, ", or ") + "."
+	}
 	return "To carry the data over, save it with " + export + ", and run `orch volume import` after you deploy."
+}
+
+// waysToRename returns instructions, each of which gives the data the name of the new volume.
+func (c *mountCheck) waysToRename(x detachment) (ways []string) {
+	from, to := c.view.VolumeNames(c.next.Name).Present(x.rows[0].Name()), x.instead.Source
+	if slices.ContainsFunc(x.rows, func(row *api.Volume) bool { return row.Id != x.rows[0].Id }) ||
+		api.PerTask(x.source) && api.PerTask(to) {
+		from, _ = api.SplitRenamed(x.source)
+	}
+	switch {
+	case !rename.IsPossible(c.view, c.next, from, to):
+		return nil
+	case c.isRollback: // its playbook can't be edited
+	case api.PerTask(from):
+		ways = append(ways, "set the volume's renamed_from to its previous name")
+	default:
+		ways = append(ways,
+			fmt.Sprintf("add renamed_from = %q to the volume (in Compose, x-orch-renamed-from: %[1]s)", from))
+	}
+	if c.old != nil && !api.PerTask(from) {
+		ways = append(ways, fmt.Sprintf("run `orch volume rename %s %s` first",
+			api.VolumeID(c.next.Name, from), api.TaskNames{Slot: "1"}.Fill(to)))
+	}
+	return ways
 }
 
 // dumpAdvice says how a new volume gets the data from a dump before its service starts, if the old one has dumps.

@@ -8,7 +8,15 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 )
+
+// IsPossible reports whether a volume of a resolved stack would get the data of another one through renamed_from.
+func IsPossible(v state.View, stack *api.StackSpec, from, to string) bool {
+	n, vol := Of(v, stack.Name), &api.VolumeSpec{Name: to, RenamedFrom: from}
+	return from != "" && spec.CheckRenamedFrom(vol) == nil && n.follow(stack, vol) == nil && len(n.Renames) > 0 &&
+		n.checkDistinct(stack) == nil
+}
 
 // follow carries out a volume's renamed_from. A single volume that gets a name for each slot goes to the first one.
 func (n *Names) follow(stack *api.StackSpec, vol *api.VolumeSpec) error {
