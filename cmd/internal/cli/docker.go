@@ -55,6 +55,7 @@ var DockerCommands = [][2]string{
 	{"compose up", "orch run docker-compose.yml"},
 	{"compose config", "orch import compose  # the playbook that a Compose file stands for"},
 	{"compose down", "orch stack stop STACK"},
+	{"compose run SERVICE COMMAND", "orch console STACK/SERVICE COMMAND"},
 	{"container ls", "orch ps"},
 	{"stats CONTAINER", "orch top STACK/SERVICE"},
 	{"exec -it CONTAINER COMMAND", "orch exec -it STACK/SERVICE COMMAND"},

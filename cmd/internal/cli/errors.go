@@ -33,11 +33,11 @@ type UnknownError struct {
 
 func (e *UnknownError) Error() string { return e.text }
 
-// Advice returns the error with a suggestion: the most similar name, or orch's equivalent of a Docker command. typed is
+// Advice returns the error with a suggestion: orch's equivalent of a Docker command, or the most similar name. typed is
 // the whole command line.
 func (e *UnknownError) Advice(typed []string) string {
 	operands := append(strings.Fields(e.at.CommandPath())[1:], e.args...)
-	if row := FindDockerCommand(operands, typed, e.flag); row != nil && e.near == "" {
+	if row := FindDockerCommand(operands, typed, e.flag); row != nil && (!e.flag || e.near == "") {
 		return fmt.Sprintf("orch: %s. Instead of `docker %s`:\n  %s\nSee `orch help swarm`.", e.text, row[0], row[1])
 	}
 	text := "orch: " + e.text
