@@ -24,6 +24,7 @@ const (
 // and an admin who follows its advice must get one.
 func (c *cluster) checkServices() {
 	c.wait(restTime)
+	c.advance(time.Minute) // tasks that wait for room take that of the sleepers
 	for _, svc := range c.State.View().Services() {
 		if c.fault != nil || c.isServing(svc.Id) {
 			continue

@@ -30,7 +30,7 @@ type Situation struct {
 	GetsRequests bool // see spec.GetsRequests
 	IsDependency bool // other services depend on it, or run near it
 	IsNeeded     bool // one of them has tasks, or is to have some
-	IsFailing    bool // a task keeps failing, even if an older one serves in its place
+	IsFailing    bool // a task keeps failing or has no node, even if an older one serves in its place
 	HasAlert     bool // api.PolicyAlert is raised
 	// NotDown and NotUp say why the count may not fall or rise now; "": it may.
 	NotDown, NotUp string
@@ -73,7 +73,9 @@ func hasLiveDependent(v state.View, service string, seen map[string]bool) bool {
 
 func isServing(t *api.Task) bool { return state.Serving(t) && !t.Unreachable }
 
-func isFailing(t *api.Task) bool { return state.Wanted(t) && t.Failures > 0 && !state.Ready(t) }
+func isFailing(t *api.Task) bool {
+	return state.Wanted(t) && !state.Ready(t) && (t.Failures > 0 || t.NodeId == "")
+}
 
 // ServingTasks returns the ids of the tasks in which the probes of a service's policy may run.
 func ServingTasks(v state.View, service string) (ids []string) {
