@@ -1070,6 +1070,7 @@ type PlannedTask struct {
 	Replaces      string                 `protobuf:"bytes,4,opt,name=replaces,proto3" json:"replaces,omitempty"`                        // task id
 	HoldWhy       string                 `protobuf:"bytes,5,opt,name=hold_why,json=holdWhy,proto3" json:"hold_why,omitempty"`           // why the task that it replaces must stop first, despite start-first
 	AwaitsData    bool                   `protobuf:"varint,6,opt,name=awaits_data,json=awaitsData,proto3" json:"awaits_data,omitempty"` // `reason` is about its volumes, not about nodes that fit
+	Advice        string                 `protobuf:"bytes,7,opt,name=advice,proto3" json:"advice,omitempty"`                            // what would give it a node, if no node fits
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1144,6 +1145,13 @@ func (x *PlannedTask) GetAwaitsData() bool {
 		return x.AwaitsData
 	}
 	return false
+}
+
+func (x *PlannedTask) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
 }
 
 type ApplyRequest struct {
@@ -11462,7 +11470,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aoutcome\x18\x04 \x01(\tR\aoutcome\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12/\n" +
 	"\x05takes\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05takes\x12\x12\n" +
-	"\x04down\x18\a \x01(\bR\x04down\"\xa5\x01\n" +
+	"\x04down\x18\a \x01(\bR\x04down\"\xbd\x01\n" +
 	"\vPlannedTask\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\tR\x04slot\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
@@ -11470,7 +11478,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\breplaces\x18\x04 \x01(\tR\breplaces\x12\x19\n" +
 	"\bhold_why\x18\x05 \x01(\tR\aholdWhy\x12\x1f\n" +
 	"\vawaits_data\x18\x06 \x01(\bR\n" +
-	"awaitsData\"\x84\x04\n" +
+	"awaitsData\x12\x16\n" +
+	"\x06advice\x18\a \x01(\tR\x06advice\"\x84\x04\n" +
 	"\fApplyRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +

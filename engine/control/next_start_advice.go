@@ -70,6 +70,12 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 			return node, strings.Join(steps, ", then ")
 		}
 	}
+	r.Spec = proto.CloneOf(r.Spec)
+	r.Spec.Resources = nil
+	if node, steps := t.shortestRepair(r, false); steps != nil {
+		return node, strings.Join(steps, ", then ") + ", then make room on " + node +
+			" or lower the resources in its playbook"
+	}
 	return "", "repair or add a node that can run it (see `orch node ls`), or change what it needs in its playbook"
 }
 

@@ -83,9 +83,11 @@ func Ahead(
 	w := flawless(v, s, now)
 	stack := p.Release.Stack
 	made, down := map[string]*api.PlannedTask{}, map[string]bool{}
+	advice := map[string]string{} // by service id, because it is expensive
 	w.planOnly(stack, func(v state.View, deltas []state.Delta) error {
 		for _, d := range deltas {
 			note(v, made, d)
+			noteAdvice(v, made, advice, d, w.Now)
 			noteDown(v, down, d)
 		}
 		return ctx.Err()
@@ -207,10 +209,22 @@ func note(v state.View, made map[string]*api.PlannedTask, d state.Delta) {
 	after = phrase.Worded(after)
 	t.HoldWhy = cmp.Or(after.HoldWhy, t.HoldWhy)
 	if n := v.Node(after.NodeId); n != nil {
-		t.Node, t.Reason = n.Name, ""
+		t.Node, t.Reason, t.Advice = n.Name, "", ""
 	} else if after.Wait != nil {
 		t.Reason = after.Wait.Reason
 	}
+}
+
+// noteAdvice records what would give a node to a new task that no node fits.
+func noteAdvice(v state.View, made map[string]*api.PlannedTask, known map[string]string, d state.Delta, now time.Time) {
+	t, _ := d.After.(*api.Task)
+	if made[t.GetSlotId()] == nil || t.NodeId != "" || !phrase.IsAboutNodes(t.Wait.GetReasonPhrase()) {
+		return
+	}
+	if _, ok := known[t.ServiceId]; !ok {
+		known[t.ServiceId] = control.Advice(v, v.Service(t.ServiceId), now)
+	}
+	made[t.SlotId].Advice = known[t.ServiceId]
 }
 
 // noteDown records the service of a task that was the last one to serve, and no longer does.

@@ -22,8 +22,14 @@ type targets struct {
 // Restic is the version of restic on the nodes.
 const Restic = "0.14.0"
 
-// Hangs is the fault of a target that never answers.
-const Hangs = "hangs"
+// The faults of a target that take time.
+const (
+	Hangs  = "hangs"  // the work never ends
+	Stalls = "stalls" // the work fails after stallTimeout
+)
+
+// stallTimeout is the default of restic.Repository.StallTimeout.
+const stallTimeout = 5 * time.Minute
 
 // AddTarget adds a backup target. From then on, the world schedules backups. every is that of the cluster's state.
 func (w *World) AddTarget(name string, every time.Duration) error {

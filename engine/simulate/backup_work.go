@@ -89,6 +89,8 @@ func (c *chore) begin(w *World, a *agent, run *api.BackupRun) {
 	switch {
 	case usesTarget(run) && w.targets.faults[run.Target] == Hangs:
 		c.ends = time.Time{}
+	case usesTarget(run) && w.targets.faults[run.Target] == Stalls:
+		c.ends, c.work.Error = w.Now.Add(stallTimeout), "the target doesn't answer"
 	case a == nil:
 		c.work.Index = w.State.View().Index()
 	case run.Step == api.BackupUpload:

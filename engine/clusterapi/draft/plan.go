@@ -66,16 +66,20 @@ func (b *Builder) refuseHopeless(ctx context.Context, d *Draft) error {
 	if err != nil {
 		return err
 	}
-	if why := hopeless(plan); why != "" {
-		return refusal(Blocked, fmt.Errorf(
-			"nothing was changed: %s: `orch plan` shows it, --force deploys it anyway", why))
+	why, advice := hopeless(plan)
+	if why == "" {
+		return nil
 	}
-	return nil
+	if advice != "" {
+		advice = "\nTo let it start: " + advice
+	}
+	return refusal(Blocked, fmt.Errorf(
+		"nothing was changed: %s: `orch plan` shows it, --force deploys it anyway%s", why, advice))
 }
 
 // hopeless returns which rollout of a plan can't succeed for lack of room, and why, or "" if all
-// can.
-func hopeless(p *api.Plan) string {
+// can. The advice may be empty.
+func hopeless(p *api.Plan) (problem, advice string) {
 	for _, r := range p.Rollouts {
 		if r.Outcome == "" || r.Outcome == api.OutcomeSucceeded {
 			continue
@@ -87,11 +91,11 @@ func hopeless(p *api.Plan) string {
 					lacks = "can't get to its data"
 				}
 				return fmt.Sprintf("the rollout of %s would fail, as %s %s: %s",
-					r.Service, rollout.Short(t.Slot), lacks, why)
+					r.Service, rollout.Short(t.Slot), lacks, why), t.Advice
 			}
 		}
 	}
-	return ""
+	return "", ""
 }
 
 // planHash returns a hash of what an operator agrees to: the spec, the release that it follows and

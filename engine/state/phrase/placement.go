@@ -20,6 +20,12 @@ var (
 		"node %q, which holds %s, %s")
 )
 
+// IsAboutNodes reports whether a task waits because none of the nodes that it may use fits.
+func IsAboutNodes(p *api.Phrase) bool {
+	code := p.GetCode()
+	return IsNoNodeFits(p) || code == NodeRefuses("", IsDown).Code || code == PinnedNodeRefuses("", IsDown, IsDown).Code
+}
+
 // Why a node doesn't fit. Each follows a node or, in its second form, a number of nodes: "2 nodes lack memory".
 var (
 	IsDown    = with0("is_down", "is down", "are down")
