@@ -44,12 +44,15 @@ func (s *Server) openConsole(
 	if err != nil {
 		return nil, refuse(err)
 	}
-	if err := mayOpenConsole(ctx, v, svc, declared.Task); err != nil {
+	if err := mayEnter(ctx, v, svc.Id, declared.Task); err != nil {
 		return nil, err
 	}
 	start, notes, err := console.Open(v, svc, declared)
 	if err != nil {
 		return nil, refuse(err)
+	}
+	if err := mayStartConsole(ctx, v, svc, m.Console.Release, start.Task); err != nil {
+		return nil, err
 	}
 	if err := s.wakeNeeds(ctx, v, svc, m.Purpose, map[string]bool{}); err != nil {
 		return nil, err
@@ -68,16 +71,6 @@ func (s *Server) openConsole(
 			svc.Id, newest))
 	}
 	return s.enter(ctx, v, m, t, notes)
-}
-
-// mayOpenConsole returns an error unless the caller could enter a task of a service. The task may be of an earlier
-// release, and gets its volumes as the service has them now, so both versions count.
-func mayOpenConsole(ctx context.Context, v state.View, svc *api.Service, task *api.TaskSpec) error {
-	if err := mayEnter(ctx, v, svc.Id, task); err != nil {
-		return err
-	}
-	current, _ := console.Declared(v, svc, 0) // only fails for a release
-	return mayEnter(ctx, v, svc.Id, current.Task)
 }
 
 // wakeNeeds is wakeFor for all that a service depends on, as far as the caller may enter it. The rest wakes once the

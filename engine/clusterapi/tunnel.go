@@ -101,6 +101,9 @@ func (s *Server) OpenTunnel(
 	if err := access.MayChange(v, ca.From(ctx), stack); err != nil {
 		return nil, err
 	}
+	if err := mayEnterConsole(ctx, v, t); err != nil {
+		return nil, err
+	}
 	if err := mayEnter(ctx, v, t.ServiceId, v.Version(t.ServiceId, t.Version).GetTask()); err != nil {
 		return nil, err
 	}

@@ -123,7 +123,7 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 			as.Networks = append(as.Networks, &api.TaskNetwork{
 				Spec: n.Spec, Id: n.Id, Vni: n.Vni, Subnet: n.Subnet, Address: t.Addresses[name], Mtu: n.Mtu,
 			})
-		} else if n := a.declaredNetwork(svc, name); n != nil {
+		} else if n := a.view.DeclaredNetwork(svc, name); n != nil {
 			as.Networks = append(as.Networks, &api.TaskNetwork{Spec: n})
 		}
 	}
@@ -143,20 +143,6 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 		}
 	}
 	return as
-}
-
-// declaredNetwork returns a network as the release of a service declares it. For a task of another version, it falls
-// back to the newest release that has the network. It returns nil if none does.
-func (a assigner) declaredNetwork(svc *api.Service, name string) *api.NetworkSpec {
-	if n := spec.Find(a.view.Release(svc.Stack, svc.Release).GetSpec().GetNetworks(), name); n != nil {
-		return n
-	}
-	for _, r := range slices.Backward(a.view.Releases(svc.Stack)) {
-		if n := spec.Find(r.Spec.Networks, name); n != nil {
-			return n
-		}
-	}
-	return nil
 }
 
 // provide gives an assignment its secrets and configs, and returns the values of the secrets by name. declared is as

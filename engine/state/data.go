@@ -63,6 +63,20 @@ func (v View) Declaring(svc *api.Service, task *api.TaskSpec) *api.StackSpec {
 	return current
 }
 
+// DeclaredNetwork returns a network as the release of a service declares it. For a task of another version, it falls
+// back to the newest release that has the network. It returns nil if none does.
+func (v View) DeclaredNetwork(svc *api.Service, name string) *api.NetworkSpec {
+	if n := spec.Find(v.Release(svc.Stack, svc.Release).GetSpec().GetNetworks(), name); n != nil {
+		return n
+	}
+	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
+		if n := spec.Find(r.Spec.Networks, name); n != nil {
+			return n
+		}
+	}
+	return nil
+}
+
 // TaskData returns the data of a task with the placeholders in its names filled in, so that api.VolumeID of each is the
 // id of a row. The task must have a node.
 func (v View) TaskData(t *api.Task) []spec.Data {
