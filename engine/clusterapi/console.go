@@ -65,8 +65,8 @@ func (s *Server) openConsole(
 		return nil, err
 	}
 	newest := v.Stack(svc.Stack).Release
-	if other, _ := console.Declared(v, svc, newest); m.Console.Release == 0 && other != nil &&
-		spec.Version(other.Task) != spec.Version(declared.Task) {
+	other := spec.Find(v.Release(svc.Stack, newest).GetSpec().GetServices(), svc.Name)
+	if m.Console.Release == 0 && other != nil && spec.Version(other.Task) != spec.Version(declared.Task) {
 		notes = append(notes, fmt.Sprintf("this is not the newest version of %s: --release %d selects that one",
 			svc.Id, newest))
 	}

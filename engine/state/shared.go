@@ -63,18 +63,23 @@ func shares(networks []*api.NetworkSpec, name string) bool {
 	return slices.ContainsFunc(networks, func(n *api.NetworkSpec) bool { return n.Name == name && n.Shared })
 }
 
-// usersElsewhere returns the ids of the services of other stacks that are on a network, or will be, or
+// usersElsewhere returns the ids of the services and consoles of other stacks that are on a network, or will be, or
 // may be rolled back to it, sorted.
 func (v View) usersElsewhere(n *api.Network) (ids []string) {
 	if !n.Spec.GetShared() {
 		return nil
 	}
 	joins := func(s *api.ServiceSpec) bool { return slices.Contains(s.GetTask().GetNetworks(), n.Id) }
+	attached := func(t *api.Task) bool { return Live(t) && t.Addresses[n.Id] != "" }
 	for _, svc := range v.Services() {
-		attached := func(t *api.Task) bool { return Live(t) && t.Addresses[n.Id] != "" }
 		if svc.Stack != n.Stack && (!svc.Removed && (joins(svc.Spec) || joins(svc.StableSpec)) ||
-			slices.ContainsFunc(append(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)...), attached)) {
+			slices.ContainsFunc(v.TasksOf(svc.Id), attached)) {
 			ids = append(ids, svc.Id)
+		}
+	}
+	for _, t := range v.Consoles() {
+		if attached(t) {
+			ids = append(ids, t.Id)
 		}
 	}
 	for _, st := range v.Stacks() {

@@ -3,7 +3,6 @@
 package console
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,22 +19,12 @@ import (
 // since is the command set since which agents know consoles. An older one would start the service's own command.
 const since = 12
 
-// Declared returns a service as a release declares it. Without a release, that is the last specification that has
-// worked, or else the newest. svc may be nil.
-func Declared(v state.View, svc *api.Service, release uint64) (*api.ServiceSpec, error) {
-	if release == 0 {
-		return cmp.Or(svc.GetStableSpec(), svc.GetSpec()), nil
-	}
-	if s := spec.Find(v.Release(svc.GetStack(), release).GetSpec().GetServices(), svc.GetName()); s != nil {
-		return s, nil
-	}
-	return nil, fmt.Errorf("there is no release %d with service %s: `orch stack releases %s` lists the kept ones",
-		release, svc.GetId(), svc.GetStack())
-}
-
 // Open returns the command that starts a console with a specification of a service, without its number and operator.
-// The notes say what the console lacks. The error says why no node fits.
+// The notes say what the console lacks.
 func Open(v state.View, svc *api.Service, s *api.ServiceSpec) (c *api.StartConsole, notes []string, err error) {
+	if err := checkAvailable(v, svc.Stack, s.Task); err != nil {
+		return nil, nil, err
+	}
 	task, notes := taskOf(s.Task)
 	r := request(v, svc, s, task)
 	var d schedule.Decision

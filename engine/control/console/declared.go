@@ -1,0 +1,53 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// Declared returns a service as a release declares it. Without a release, that is the last specification that has
+// worked, or else the newest. svc may be nil.
+func Declared(v state.View, svc *api.Service, release uint64) (*api.ServiceSpec, error) {
+	if release == 0 {
+		return cmp.Or(svc.GetStableSpec(), svc.GetSpec()), nil
+	}
+	stack := v.Release(svc.GetStack(), release).GetSpec()
+	s := proto.CloneOf(spec.Find(stack.GetServices(), svc.GetName()))
+	if s == nil {
+		return nil, fmt.Errorf("there is no release %d with service %s: `orch stack releases %s` lists the kept ones",
+			release, svc.GetId(), svc.GetStack())
+	}
+	running := v.Release(svc.Stack, svc.Release).GetSpec().GetSecrets()
+	for _, ref := range s.Task.Secrets { // like a rollback, a console never returns to the cluster's value
+		isOwn := v.HasOwnSecret(svc.Stack, ref.Name) || spec.Find(running, ref.Name).GetOwn()
+		if isOwn && spec.IsClusterSecret(spec.Find(stack.Secrets, ref.Name)) {
+			ref.Digest = v.CurrentSecret(svc.Stack, ref.Name).GetDigest()
+		}
+	}
+	return s, nil
+}
+
+// checkAvailable returns an error if a task needs a secret or another stack's network that it can no longer have.
+func checkAvailable(v state.View, stack string, task *api.TaskSpec) error {
+	for _, ref := range task.Secrets {
+		isKept := func(owner string) bool { return v.Secret(state.SecretID(owner, ref.Name)+"@"+ref.Digest) != nil }
+		if !isKept(stack) && !isKept("") {
+			return fmt.Errorf("its value of secret %q was removed", ref.Name)
+		}
+	}
+	for _, name := range task.Networks {
+		if !spec.Elsewhere(name) {
+			continue
+		}
+		if why := v.JoinProblem(name); why != "" {
+			return fmt.Errorf("network %q can't be joined: %s", name, why)
+		}
+	}
+	return nil
+}
