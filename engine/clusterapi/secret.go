@@ -31,7 +31,7 @@ func (s *Server) PutSecret(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	if err := cmp.Or(checkOverwrite(v, stack, name, m), maySetOwnSecret(ctx, v, stack, name)); err != nil {
+	if err := cmp.Or(checkOverwrite(v, stack, name, m), mayChangeOwnSecret(ctx, v, stack, name)); err != nil {
 		return nil, err
 	}
 	if stack != "" {
@@ -84,6 +84,9 @@ func (s *Server) RemoveSecret(
 	} else if stack != "" && !old.External {
 		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no secret %q to remove: that value "+
 			"belongs to the stack's releases and volumes, and goes with the last one that needs it", r.Msg.Name))
+	}
+	if err := mayChangeOwnSecret(ctx, v, stack, name); err != nil {
+		return nil, err
 	}
 	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != ""}
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveSecret{RemoveSecret: remove}}); err != nil {

@@ -53,15 +53,15 @@ func checkOverwrite(v state.View, stack, name string, r *api.PutSecretRequest) e
 	return connect.NewError(connect.CodeAlreadyExists, fmt.Errorf("secret %q already exists: %s", r.Name, why))
 }
 
-// maySetOwnSecret returns an error if the caller is confined, and the value is for a stack that it lacks grants for.
+// mayChangeOwnSecret returns an error if the caller is confined, and the value is for a stack that it lacks grants for.
 // The cluster's secrets don't count, or a team could never replace the first of two.
-func maySetOwnSecret(ctx context.Context, v state.View, stack, name string) error {
+func mayChangeOwnSecret(ctx context.Context, v state.View, stack, name string) error {
 	c := confinementOf(ctx, v)
 	if c == nil || draft.RunningSecret(v, stack, name) == nil {
 		return nil
 	}
 	c.grants = append(c.grants, "secret:*")
-	return c.refuse(fmt.Sprintf("set a secret of stack %q", stack), c.checkGrants(spec.Find(c.stacks, stack)))
+	return c.refuse(fmt.Sprintf("change a secret of stack %q", stack), c.checkGrants(spec.Find(c.stacks, stack)))
 }
 
 // withSecretAdvice adds the way out that needs no admin to the refusal of a stack that lacks a grant for a secret.

@@ -150,6 +150,8 @@ func TestOwnSecretOfATeam(t *testing.T) {
 	privileged.Services[0].Task.Privileged = true
 	d.release(privileged)
 	wantDenied(t, d.put(d.ci, "s/pw", "x"), "as a rotation is")
+	force := connect.NewRequest(&api.RemoveSecretRequest{Name: "s/pw", Force: true})
+	wantDenied(t, errorOf(d.RemoveSecret(d.ci, force)), "the stack would get another value")
 }
 
 func TestOwnSecretThatIsRemovedWhileInUse(t *testing.T) {
