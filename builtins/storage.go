@@ -158,7 +158,7 @@ var bindFunc = &Func{
 		}
 		out := c.made("mount", m.Target, m, nil)
 		if copies := c.str("copies"); copies != "" {
-			out.of = starlark.String(copies) // for its service: it is no part of the task
+			out.of = starlark.String(copies) // the service stores this choice, not the task
 		}
 		return out, nil
 	},

@@ -60,7 +60,7 @@ func (w *Worker) Console(ctx context.Context, id string, c *task.Command) (exit 
 	}
 }
 
-// console takes the task of a console to its end. It is never retried, and one that an earlier agent has started is
+// console runs a console's task until it ends. It is never retried, and one that an earlier agent has started is
 // only removed, as its tunnel is gone.
 func (a *actor) console(ctx context.Context) {
 	_, act := a.next(ctx, task.Observed{})
@@ -143,7 +143,7 @@ func (a *actor) runConsole(ctx context.Context, r *consoleRequest) (exit int, er
 	})
 }
 
-// removeConsole kills and deletes the task, also if ctx has ended.
+// removeConsole kills and deletes the task, even if ctx has ended.
 func (a *actor) removeConsole(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), consoleRemoveTimeout)
 	defer cancel()

@@ -73,7 +73,7 @@ func (s *Server) openConsole(
 	return s.enter(ctx, v, m, t, notes)
 }
 
-// wakeNeeds is wakeFor for all that a service depends on, as far as the caller may enter it. The rest wakes once the
+// wakeNeeds calls wakeFor for each dependency of a service that the caller may enter. The others wake once the
 // console exists.
 func (s *Server) wakeNeeds(
 	ctx context.Context, v state.View, svc *api.Service, purpose string, seen map[string]bool,
@@ -111,7 +111,7 @@ func checkConsole(ctx context.Context, v state.View, start *api.StartConsole) er
 		confine.CheckConsole(v.Allowance(c.holder), c.usage(), start.Task))
 }
 
-// suggestConsole adds the way out to the error for a tunnel whose target has no running task.
+// suggestConsole suggests `orch console` in the error for a tunnel whose target has no running task.
 func suggestConsole(v state.View, m *api.OpenTunnelRequest, err error) error {
 	id, _, _ := strings.Cut(m.Target, ".")
 	var refusal *connect.Error

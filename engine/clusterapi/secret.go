@@ -83,7 +83,7 @@ func (s *Server) RemoveSecret(
 		return nil, notFound(v, "secret", r.Msg.Name)
 	} else if stack != "" && !old.External {
 		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no secret %q to remove: that value "+
-			"belongs to the stack's releases and volumes, and goes with the last one that needs it", r.Msg.Name))
+			"belongs to the stack's releases and volumes, and is deleted with the last one that needs it", r.Msg.Name))
 	}
 	if err := mayChangeOwnSecret(ctx, v, stack, name); err != nil {
 		return nil, err

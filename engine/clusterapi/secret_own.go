@@ -64,7 +64,7 @@ func mayChangeOwnSecret(ctx context.Context, v state.View, stack, name string) e
 	return c.refuse(fmt.Sprintf("change a secret of stack %q", stack), c.checkGrants(spec.Find(c.stacks, stack)))
 }
 
-// withSecretAdvice adds the way out that needs no admin to the refusal of a stack that lacks a grant for a secret.
+// withSecretAdvice suggests creating the stack's own value if a refused stack lacks the grant for a cluster's secret.
 func (c *confinement) withSecretAdvice(refusal error, stack *api.StackSpec) error {
 	for _, s := range stack.GetSecrets() {
 		if spec.IsClusterSecret(s) && !confine.Allows(c.grants, "secret:"+s.Name) {
@@ -75,7 +75,7 @@ func (c *confinement) withSecretAdvice(refusal error, stack *api.StackSpec) erro
 	return refusal
 }
 
-// createdNote says what follows from a value that was just set, or returns "" for a usual secret of the cluster.
+// createdNote says what follows from a value that was just set, or returns "" for an ordinary secret of the cluster.
 func createdNote(v state.View, s *api.SecretValue) string {
 	switch note := secretNote(v, v.SecretUsers(), s); {
 	case note != "":
@@ -123,7 +123,7 @@ func removedNote(v state.View, stack, name string) string {
 		stack, name)
 }
 
-// withClusterSecrets adds to all the cluster's secrets whose values a task has, whatever its stack declares by now.
+// withClusterSecrets appends a reach for each cluster secret that a task has, whatever its stack declares now.
 func (c *confinement) withClusterSecrets(all []*api.Reach, service string, task *api.TaskSpec) []*api.Reach {
 	for _, ref := range task.GetSecrets() {
 		isListed := slices.ContainsFunc(all, func(r *api.Reach) bool { return r.Grant == "secret:"+ref.Name })

@@ -230,7 +230,7 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 	part := state.RotationOf(t)
 	task := v.Version(t.ServiceId, t.Version).GetTask()
 	service := t.ServiceId
-	if t.Console != nil { // nodes route its packets, but no name leads to it
+	if t.Console != nil { // nodes route its packets, but no name resolves to it
 		service += state.ConsoleSuffix
 	}
 	return &api.Endpoint{

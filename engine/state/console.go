@@ -5,8 +5,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// A console is a task whose id doesn't start with a slot's. So TasksOf and TasksIn leave it out, and with them all that
-// decides or reports on a service, while TasksOn has it. Package engine/control/console decides on consoles.
+// A console is a task whose id doesn't start with a slot's. So TasksOf and TasksIn omit it, which hides it from code
+// that manages or reports on a service. TasksOn includes it. Package engine/control/console manages consoles.
 
 // ConsoleSuffix follows the id of a service in the ids of its consoles.
 const ConsoleSuffix = "+console"

@@ -17,7 +17,7 @@ import (
 // OwnsSecrets is the command set since which a stack can have its own value of an external secret.
 const OwnsSecrets = 12
 
-// previewSecretRetention is how long the own values of a stack with a ttl wait for it to be deployed again.
+// previewSecretRetention is how long a preview's own values are kept after it is removed.
 const previewSecretRetention = 30 * 24 * time.Hour
 
 // HasOwnSecret reports whether a stack, which need not exist, has its own value of an external secret.
@@ -44,7 +44,7 @@ func (w *writer) ownSecretDeadline() *timestamppb.Timestamp {
 	return timestamppb.New(w.now.AsTime().Add(previewSecretRetention))
 }
 
-// setOwnSecretDeadlines sets when the own values of a stack expire; nil: never.
+// setOwnSecretDeadlines sets when a stack's own values expire. If at is nil, they never do.
 func (w *writer) setOwnSecretDeadlines(stack string, at *timestamppb.Timestamp) {
 	for _, s := range w.secretsOf(stack) {
 		if isOwnSecret(s) && !proto.Equal(s.ExpiresAt, at) {
@@ -55,7 +55,7 @@ func (w *writer) setOwnSecretDeadlines(stack string, at *timestamppb.Timestamp) 
 	}
 }
 
-// checkOwnSecrets refuses a release that relies on an own value that was deleted since the release was evaluated.
+// checkOwnSecrets refuses a release if one of its stack's own values was deleted after it was evaluated.
 func (w *writer) checkOwnSecrets(r *api.Release) error {
 	for _, s := range r.Spec.GetSecrets() {
 		if s.Own && w.secretValue(r.Stack, s.Name, s.Digest) == nil {
@@ -65,8 +65,8 @@ func (w *writer) checkOwnSecrets(r *api.Release) error {
 	return nil
 }
 
-// removeOwnSecret ends a stack's own value. If that is still needed, it stays as an ordinary value of the stack, and so
-// goes with the last release or volume that needs it.
+// removeOwnSecret removes a stack's own value. If it is still needed, it stays as an ordinary value of the stack, and
+// is deleted with the last release or volume that needs it.
 func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error {
 	isUsed := w.usesSecret(w.SecretUsers(), stack, stack, name)
 	if isUsed && !r.Force {

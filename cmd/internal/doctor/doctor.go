@@ -36,7 +36,7 @@ type Report struct {
 	// VolumeNotes has a warning for each volume that needs a choice of copies, by id. They don't count as problems,
 	// because separate copies may be intended.
 	VolumeNotes map[string]string
-	// SecretNotes names the values that are meant for a stack that doesn't use them. They are no problems either.
+	// SecretNotes names the values that are meant for a stack that doesn't use them. They aren't problems either.
 	SecretNotes []string
 	// Engines, Nodes and Stacks count what was examined.
 	Engines, Nodes, Stacks int

@@ -52,7 +52,7 @@ func (d *Draft) settleOwnSecrets(v state.View) {
 	}
 }
 
-// ownerNote says whose value an external secret gets if that is news, or returns "". was may be nil.
+// ownerNote says whose value an external secret gets if that may be unexpected, or returns "". was may be nil.
 func ownerNote(v state.View, stack *api.StackSpec, was, sec *api.SecretSpec) string {
 	hadOwn := func(r *api.Release) bool { return spec.Find(r.Spec.GetSecrets(), sec.Name).GetOwn() }
 	isOwnElsewhere := func(s *api.SecretValue) bool { return s.External && s.Name == sec.Name }

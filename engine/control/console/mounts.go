@@ -18,7 +18,7 @@ import (
 // be in the root folder of the host.
 const nowhere = "/dev/null/not-mounted"
 
-// addMounts gives a placed console the mounts of a declared task that are safe, and returns a note on each of the rest.
+// addMounts gives a placed console the declared mounts that are safe, and returns a note about each of the others.
 func addMounts(v state.View, c *api.StartConsole, declared *api.TaskSpec) (notes []string) {
 	svc := v.Service(c.ServiceId)
 	stack := v.Declaring(svc, declared)
@@ -88,7 +88,7 @@ func isProvided(v state.View, c *api.StartConsole, vol *api.VolumeSpec) bool {
 		})
 }
 
-// isSecondWriter reports whether a mount writes to something that a task of a stack may need to itself. That holds even
+// isSecondWriter reports whether a mount writes to something that a stack's task may need exclusively. That holds even
 // while no such task runs, since one may start at any time.
 func isSecondWriter(v state.View, stack string, m *api.Mount) bool {
 	excludes := func(o *api.Mount) bool {

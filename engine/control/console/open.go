@@ -41,7 +41,7 @@ func Open(v state.View, svc *api.Service, s *api.ServiceSpec) (c *api.StartConso
 	return nil, nil, errors.New(phrase.Text(d.Reason))
 }
 
-// taskOf returns a copy of a service's task without all that would serve, or take something from the other tasks. It
+// taskOf returns a copy of a service's task without the parts that serve traffic or compete with its other tasks. It
 // has no mounts yet.
 func taskOf(declared *api.TaskSpec) (t *api.TaskSpec, notes []string) {
 	t = proto.CloneOf(declared)
