@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -67,6 +68,7 @@ func (im *importer) keepFormer(s *secret) {
 	}
 	s.name, s.external = former, true
 	if s.known && !t.Secrets[former] {
+		former = cmp.Or(t.OwnValues[former], former)
 		later := ", and every later change"
 		if isKept {
 			later = ""

@@ -15,6 +15,8 @@ type Target struct {
 	// Secrets are the names of the cluster's secrets, which earlier versions of orch may have created for the project.
 	// A name maps to true if the secret has the value that the project has today.
 	Secrets map[string]bool
+	// OwnValues has STACK/NAME for each of Secrets for which the stack has its own value.
+	OwnValues map[string]string
 	// Earlier are the services of Stack that keep the translation of builds before 0.1.0; see earlier.go.
 	Earlier []string
 	// Untouched means that nothing has changed since such a build deployed Stack, so it gets no labels or aliases.

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ func forCluster(
 
 // composeTarget asks a cluster for what the import of Compose projects needs to know.
 func composeTarget(ctx context.Context, client clients.Cluster, r *language.Evaluated) (compose.Target, error) {
-	t := compose.Target{Secrets: map[string]bool{}}
+	var t compose.Target
 	for _, stack := range []string{r.Spec.Name, r.Projects.FormerName} {
 		if t.Stack != nil || stack == "" {
 			continue
@@ -96,32 +97,43 @@ func composeTarget(ctx context.Context, client clients.Cluster, r *language.Eval
 		}
 		t.Local = len(nodes.Msg.Nodes) <= 1
 	}
+	err = addSecrets(ctx, client, &t, cmp.Or(t.Stack.GetName(), r.Spec.Name), r.Projects.Secrets)
+	return t, err
+}
+
+// addSecrets tells a target which external secrets its stack can use, and whether they have the project's values.
+func addSecrets(
+	ctx context.Context, client clients.Cluster, t *compose.Target, stack string, project []compose.Secret,
+) error {
+	t.Secrets, t.OwnValues = map[string]bool{}, map[string]string{}
 	secrets, err := client.ListSecrets(ctx, connect.NewRequest(&api.ListSecretsRequest{}))
 	if err != nil {
-		return t, err
+		return err
 	}
 	for _, s := range secrets.Msg.Secrets {
 		isOwn := func(service string) bool { return strings.HasPrefix(service, t.Stack.GetName()+"/") }
 		if s.Stack == "" && s.Current && (len(s.Services) == 0 || slices.ContainsFunc(s.Services, isOwn)) {
 			t.Secrets[s.Name] = false
+		} else if s.Stack == stack && s.Current && s.External {
+			t.Secrets[s.Name], t.OwnValues[s.Name] = false, stack+"/"+s.Name
 		}
 	}
-	for _, s := range r.Projects.Secrets {
+	for _, s := range project {
 		former := t.Former(s.Name, s.Origin)
 		if former == "" || !s.Own || !s.Known {
 			continue
 		}
 		value, err := secretValue(s)
 		if err != nil {
-			return t, err
+			return err
 		}
-		same, err := hasValue(ctx, client, former, value)
+		same, err := hasValue(ctx, client, cmp.Or(t.OwnValues[former], former), value)
 		if err != nil {
-			return t, err
+			return err
 		}
 		t.Secrets[former] = t.Secrets[former] || same
 	}
-	return t, nil
+	return nil
 }
 
 // refusals are the codes with which a cluster declines a request, as opposed to failing at it.
@@ -129,7 +141,7 @@ var refusals = []connect.Code{
 	connect.CodePermissionDenied, connect.CodeNotFound, connect.CodeInvalidArgument, connect.CodeFailedPrecondition,
 }
 
-// hasValue reports whether a secret of the cluster has a value. For an operator who may not ask, it hasn't.
+// hasValue reports whether an external secret has a value. For an operator who may not ask, it hasn't.
 func hasValue(ctx context.Context, client clients.Cluster, name string, value []byte) (bool, error) {
 	if len(value) == 0 {
 		return false, nil
