@@ -22,7 +22,7 @@ func (e *edit) checkNodes(chosen *api.Volume) error {
 			return row != chosen && !row.InTrash() && slices.Contains(row.Slots, slot)
 		})
 		for _, id := range servicesOf(e.view, &api.Volume{Slots: taken}) {
-			if why := misfit(e.view, e.view.Service(id), old, chosen); why != "" {
+			if why := e.misfit(e.view.Service(id), old, chosen); why != "" {
 				return refuse(state.InUse, "cannot adopt volume %q on node %q, because that would leave service %q "+
 					`without a node: %s; change that first, or set copies = "per_node" in its playbook to keep a copy `+
 					"on each node", chosen.Id, chosen.NodeName, id, why)
@@ -33,8 +33,8 @@ func (e *edit) checkNodes(chosen *api.Volume) error {
 }
 
 // misfit returns why a service that can run on one copy can't run on another one, or "".
-func misfit(v state.View, svc *api.Service, from, to *api.Volume) string {
-	n := v.Node(to.NodeId)
+func (e *edit) misfit(svc *api.Service, from, to *api.Volume) string {
+	v, n := e.view, e.view.Node(to.NodeId)
 	mounts := slices.ContainsFunc(v.Mounters(from), func(s *api.ServiceSpec) bool { return s.Name == svc.Name })
 	if n == nil || !mounts || svc.Spec.Mode == api.ModeGlobal || !spec.Fits(svc.Spec, v.Node(from.NodeId)) {
 		return ""
@@ -42,16 +42,37 @@ func misfit(v state.View, svc *api.Service, from, to *api.Volume) string {
 	if constraint := spec.Fails(svc.Spec, n); constraint != "" {
 		return fmt.Sprintf("it needs %q", constraint)
 	}
+	// Other adoptions may come before their node is activated, such as the way back from a failed drain.
+	if e.only && (n.Status != api.NodeUp || n.Availability != api.NodeActive) {
+		return "that node is down, drained or paused"
+	}
 	slots := 0
 	for _, id := range to.Slots {
-		if slot := v.Slot(id); state.Declared(slot) && slot.ServiceId == svc.Id {
+		switch slot := v.Slot(id); {
+		case !state.Declared(slot):
+		case slot.ServiceId == svc.Id:
 			slots++
+		case hasSamePort(svc.Spec, v.Service(slot.ServiceId).GetSpec()):
+			return fmt.Sprintf("it needs the same port of its node as %q", slot.ServiceId)
 		}
 	}
 	if !place.FitsOneNode(svc.Spec, slots) {
 		return fmt.Sprintf("its max_per_node or its ports don't allow %d replicas on one node", slots)
 	}
 	return ""
+}
+
+// hasSamePort reports whether two services keep the same port of their node for as long as they run.
+func hasSamePort(a, b *api.ServiceSpec) bool {
+	if a.Mode == api.ModeJob || b.GetMode() == api.ModeJob || place.Slots(a) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(a.Task.GetHostPorts(), func(p *api.HostPort) bool {
+		return slices.ContainsFunc(b.GetTask().GetHostPorts(), func(q *api.HostPort) bool {
+			return p.Port == q.Port && (p.Protocol == api.ProtocolUDP) == (q.Protocol == api.ProtocolUDP) &&
+				(p.HostIp == "" || q.HostIp == "" || p.HostIp == q.HostIp)
+		})
+	})
 }
 
 // splitAdvice returns what to do about a row whose services use several copies. It only names an adoption that works.

@@ -84,6 +84,7 @@ func (c *dataCheck) bestCopy(g *place.Group, rows []*api.Volume, home string) *a
 			return c.view.Node(row.NodeId).GetStatus() != api.NodeUp || !row.Exists || row.Missing
 		},
 		func(row *api.Volume) bool { n := c.view.Node(row.NodeId); return n == nil || !g.Suits(n) },
+		func(row *api.Volume) bool { return c.view.Node(row.NodeId).GetAvailability() != api.NodeActive },
 		func(row *api.Volume) bool { return row.NodeId != home },
 		func(row *api.Volume) bool { return !place.HoldsData(row) },
 		func(row *api.Volume) bool { return len(c.view.VolumeUsers(row)) == 0 },

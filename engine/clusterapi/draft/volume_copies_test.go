@@ -207,3 +207,35 @@ func TestCopiesThatCantBecomeOne(t *testing.T) {
 		})
 	}
 }
+
+// Builds before 0.1.0 accept another service on a shared volume whose replicas have spread. It joins one of the copies.
+func TestCopiesGetASecondService(t *testing.T) {
+	w := clusterOf(t)
+	runChecked(t, w, withCopies("", "web x2 data:shared"))
+	_, err := check(w, withCopies("", "web x2 data", "worker data"))
+	require.ErrorContains(t, err, "each have a copy")
+	warning := runChecked(t, w, withCopies("", "web x2 data:shared", "worker data:shared"))
+	require.Regexp(t, `copies = "per_node".*"one"`, warning)
+	require.Equal(t, "aab", nodesOfTasks(w))
+}
+
+func TestCopiesOfServicesWithTheSamePort(t *testing.T) {
+	w, stack := clusterOf(t), withCopies("per_node", "web data", "admin data")
+	for _, svc := range stack.Services {
+		svc.Task.HostPorts = []*api.HostPort{{Port: 8080, Target: 80}}
+	}
+	runChecked(t, w, stack)
+	require.Equal(t, "ab", nodesOfTasks(w))
+	err := w.Act(volume.Adopt, &api.VolumeRequest{Volume: "app/data", Node: "a", Only: true})
+	require.ErrorContains(t, err, "without a node")
+}
+
+func TestCopiesDontMergeOnADrainedNode(t *testing.T) {
+	w := clusterOf(t)
+	runChecked(t, w, withCopies("", "web x2 data"))
+	succeed(t, w.NodeSet("a", &api.SetNode{Availability: api.NodeDrain}))
+	_, err := check(w, withCopies("one", "web x2 data"))
+	require.ErrorContains(t, err, "--node b --only")
+	err = w.Act(volume.Adopt, &api.VolumeRequest{Volume: "app/data", Node: "a", Only: true})
+	require.ErrorContains(t, err, "without a node")
+}

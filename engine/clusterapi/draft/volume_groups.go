@@ -88,6 +88,7 @@ func (c *dataCheck) rowsOfGroup(g *place.Group) (rows []*api.Volume) {
 // apart reports a group whose data is on several nodes. An older release may have placed it like that.
 func (c *dataCheck) apart(g *place.Group, tie string, rows []*api.Volume, joinedBefore bool) {
 	origin := g.Members[0].Service.Origin
+	needsOne := slices.ContainsFunc(g.Shared, func(name string) bool { return !c.groups.MayStaySpread(name) })
 	for _, name := range g.Shared {
 		var nodes []string
 		services := map[string]bool{}
@@ -103,9 +104,9 @@ func (c *dataCheck) apart(g *place.Group, tie string, rows []*api.Volume, joined
 		if slices.Sort(nodes); len(nodes) < 2 {
 			continue
 		}
-		if joinedBefore || len(services) > 1 {
+		if joinedBefore || len(services) > 1 || !needsOne && len(rows) <= len(nodes) {
 			c.report(true, origin, "%s, but the nodes %s each have a copy of %s, and tasks only see the one on their "+
-				"node; %s; `orch doctor` shows how to keep only one, if they can share a node",
+				"node; %s, or set it to \"one\" to see how to merge them",
 				tie, prose.List(nodes), describedName(name), perNodeAdvice)
 			return
 		}

@@ -29,14 +29,18 @@ func (l *Ledger) candidates(h *Home, n *need, version string, surge bool) {
 	case !n.shared && h.groups.follows(h.groups.services[h.svc.Name], n.Name): // its anchor decides
 	case together && (consider(s.usedBy[h.svc.Name]) || consider(s.used)):
 	default:
-		l.inherited(h, n, s)
+		l.inherited(h, n, s, version)
 	}
 }
 
 // inherited sets the rows that could be meant by a need of which neither the slot nor its group has data.
-func (l *Ledger) inherited(h *Home, n *need, s *survey) {
+func (l *Ledger) inherited(h *Home, n *need, s *survey, version string) {
 	rows := s.unused
 	mayHoldData := func(row *api.Volume) bool {
+		// A task of an earlier release may be about to create it, and would lose its row if this one went elsewhere.
+		if n.shared && !row.Exists && !l.isLoose(h, row, version, true) && l.suits(h, row) {
+			return true
+		}
 		return (HoldsData(row) || l.mayHaveFilled(row)) && (!h.groups.isOfNodes(n.Name) || l.suits(h, row))
 	}
 	if !n.shared {

@@ -37,12 +37,18 @@ func (g *Groups) IsPerNode(name string) bool {
 // isOfNodes reports whether the copies of some data belong to their nodes, and not to the slots of one service.
 func (g *Groups) isOfNodes(name string) bool { return g.IsPerNode(name) && len(g.mounters[name]) > 1 }
 
+// MayStaySpread reports whether services share some data that has shared = True and no choice. If that has several
+// copies in use already, another service joins one of them.
+func (g *Groups) MayStaySpread(name string) bool {
+	return g.copies[name] == "" && g.IsShared(name) && g.allowsWriters(name)
+}
+
 // separate gives a copy on each node to the data with shared = True and no choice whose services can't share a node.
 // The data's own users are examined first, so that the rest of their group stays together if it can. v may be nil.
 func (g *Groups) separate(v *state.View) *Groups {
 	var names []string
 	for name := range g.mounters {
-		if g.copies[name] == "" && g.IsShared(name) && g.allowsWriters(name) {
+		if g.MayStaySpread(name) {
 			names = append(names, name)
 		}
 	}

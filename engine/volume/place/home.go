@@ -211,17 +211,9 @@ func (l *Ledger) choose(h *Home) {
 			rows = suited
 		}
 	}
-	if len(rows) > 1 && !l.oneForEach(h, first, len(rows)) {
-		var nodes []string
-		for _, row := range rows {
-			nodes = append(nodes, l.NodeName(row))
-		}
-		slices.Sort(nodes)
-		why := phrase.VolumeSpread
-		if first.unused {
-			why = phrase.VolumeAmbiguous
-		}
-		h.Wait = why(rows[0].Id, strings.Join(nodes, ", "))
+	anyWillDo := !first.unused && h.groups.MayStaySpread(first.Name)
+	if len(rows) > 1 && !anyWillDo && !l.oneForEach(h, first, len(rows)) {
+		h.Wait = l.awaitChoice(rows, first.unused)
 		return
 	}
 	h.Node, h.Row, h.Own = rows[0].NodeId, rows[0], true

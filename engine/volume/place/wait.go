@@ -2,6 +2,8 @@ package place
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
@@ -35,6 +37,24 @@ func (l *Ledger) obstacle(h *Home) *api.Phrase {
 		}
 	}
 	return l.nodeProblem(h.Row)
+}
+
+// awaitChoice returns the wait for an operator to choose between rows. If all of them are gone, none can be adopted, so
+// it returns the wait for the first one.
+func (l *Ledger) awaitChoice(rows []*api.Volume, unused bool) *api.Phrase {
+	isPresent := func(row *api.Volume) bool { return !row.Missing && l.view.Node(row.NodeId) != nil }
+	if why := l.problem(rows[0]); why != nil && !slices.ContainsFunc(rows, isPresent) {
+		return why
+	}
+	var nodes []string
+	for _, row := range rows {
+		nodes = append(nodes, l.NodeName(row))
+	}
+	slices.Sort(nodes)
+	if unused {
+		return phrase.VolumeAmbiguous(rows[0].Id, strings.Join(nodes, ", "))
+	}
+	return phrase.VolumeSpread(rows[0].Id, strings.Join(nodes, ", "))
 }
 
 // leaving returns a task of a removed service that may still write to a row, or nil.
