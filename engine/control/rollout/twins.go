@@ -29,13 +29,21 @@ func (s *step) isDataOfSlots(version string) bool {
 // to find its data.
 func (s *step) usesTwins() bool {
 	switch {
-	case s.svc.Spec.Mode == api.ModeGlobal, s.view.Cluster().GetVersion() < state.HasTwins:
+	case s.svc.Spec.Mode == api.ModeGlobal:
 		return false
 	case len(s.surge) > 0:
 		_, isTwin := state.TwinOf(s.surge[0].Id)
 		return isTwin
 	}
-	return s.isDataOfSlots(s.r.ToVersion) || s.isDataOfSlots(s.r.FromVersion)
+	return (s.isDataOfSlots(s.r.ToVersion) || s.isDataOfSlots(s.r.FromVersion)) && s.supportsTwins()
+}
+
+// supportsTwins reports whether the engines and all nodes that are up know twins. An older agent gives their containers
+// names that Docker refuses.
+func (s *step) supportsTwins() bool {
+	isUp := func(n *api.Node) bool { return n.Status == api.NodeUp }
+	return s.view.Cluster().GetVersion() >= state.HasTwins &&
+		!slices.ContainsFunc(s.view.NodesBefore(state.HasTwins), isUp)
 }
 
 // whyNotBeside returns why what the new version mounts or uses allows no surge, or "".
@@ -50,8 +58,8 @@ func (s *step) whyNotBeside() string {
 			ways = ""
 		}
 		return fmt.Sprintf("no task may run beside another, since %s: %s", shownNames.Fill(why), ways+otherwise)
-	case hasData && s.view.Cluster().GetVersion() < state.HasTwins:
-		return "extra tasks can't use the service's data until all engines are upgraded: run `orch upgrade`, or " +
+	case hasData && !s.supportsTwins():
+		return "extra tasks can't use the service's data until all nodes are upgraded: run `orch upgrade`, or " +
 			otherwise
 	}
 	return ""

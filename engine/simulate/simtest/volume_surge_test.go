@@ -216,3 +216,19 @@ func TestARefusedSurgeNamesTheWaysOut(t *testing.T) {
 		require.Contains(t, phrase.Reason(r.rollout()), advice)
 	}
 }
+
+// An older agent can't name the container of a twin.
+func TestNoTwinsWithOlderAgents(t *testing.T) {
+	r := newSurgeTrial(t, simulate.New(), "canary", "up:shared", 4)
+	r.check(r.NodeUp(&api.Node{Id: "old", Facts: &api.NodeFacts{
+		CommandSet: 11, Runtimes: []*api.RuntimeFacts{{Name: api.RuntimeDocker}},
+	}}))
+	r.deploy("v1")
+	r.deploy("v2")
+	require.Contains(t, phrase.Reason(r.rollout()), "`orch upgrade`")
+	r.finish(t, api.OutcomeRolledBack, "v1")
+
+	r.web.Task.Mounts = nil // 0.1.0 accepts a canary that drops the volume
+	r.deploy("v3")
+	require.Equal(t, 1, r.Running()["app/web.5"])
+}
