@@ -173,6 +173,13 @@ func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 		return
 	}
 	o.history(c).givenUp, o.history(c).moved = false, false
+	if o.isPerNode(t, u.ID) { // a later service with the name of a removed one may succeed any of several
+		found.slots = slices.DeleteFunc(found.slots, func(slot string) bool {
+			service, key, _ := strings.Cut(slot, ".")
+			svc := o.world.State.View().Service(service)
+			return (svc == nil || svc.Removed) && state.SlotID(t.ServiceId, key) == t.SlotId
+		})
+	}
 	o.assign(t.SlotId, found)
 }
 
@@ -248,12 +255,15 @@ func (o *Oracle) isDue(t *api.Task, d *dataset) bool {
 // isKeptApart reports whether a task's playbook gives each node a copy of a volume, and still mounts it in the service
 // of another slot. The data of a service that was renamed or removed stays due.
 func (o *Oracle) isKeptApart(t *api.Task, slot, id string) bool {
-	playbook := o.playbookOf(t)
 	stack, name, _ := strings.Cut(id, "/")
-	return spec.DeclaredVolume(playbook, name).GetCopies() == api.CopiesPerNode &&
-		slices.ContainsFunc(playbook.Services, func(s *api.ServiceSpec) bool {
-			return strings.HasPrefix(slot, spec.ServiceID(stack, s.Name)+".") && spec.Mounts(s.Task, name)
-		})
+	return o.isPerNode(t, id) && slices.ContainsFunc(o.playbookOf(t).Services, func(s *api.ServiceSpec) bool {
+		return strings.HasPrefix(slot, spec.ServiceID(stack, s.Name)+".") && spec.Mounts(s.Task, name)
+	})
+}
+
+func (o *Oracle) isPerNode(t *api.Task, id string) bool {
+	_, name, _ := strings.Cut(id, "/")
+	return spec.DeclaredVolume(o.playbookOf(t), name).GetCopies() == api.CopiesPerNode
 }
 
 // HasChoice reports whether a slot has never had a volume, while slots that were scaled away have left several copies
@@ -293,7 +303,9 @@ func (o *Oracle) checkOthers(t *api.Task, u simulate.Use) {
 	})
 	for id, uses := range o.world.Mounted() {
 		slot, _, _ := strings.Cut(id, "#")
-		isSurge := o.world.State.View().Slot(slot).GetGroup() != ""
+		v := o.world.State.View()
+		isSurge := v.Slot(slot).GetGroup() != "" &&
+			strings.HasPrefix(v.Slot(slot).RolloutId+"/", v.Service(t.ServiceId).GetRolloutId()+"/")
 		slot, _ = state.TwinOf(slot)
 		for _, other := range uses {
 			switch {
@@ -303,7 +315,7 @@ func (o *Oracle) checkOthers(t *api.Task, u simulate.Use) {
 				!u.ReadOnly && !other.ReadOnly && !(u.Shared && other.Copy == u.Copy):
 				o.failf("%s starts to write to %s, while %s writes to %s", t.Id, where(u.Copy), id, where(other.Copy))
 			case other.Copy == u.Copy:
-			case isNew && len(other.Copy.Writes) > 0 && o.share(t, o.world.State.View().Task(id), u.ID):
+			case isNew && len(other.Copy.Writes) > 0 && o.share(t, v.Task(id), u.ID):
 				o.failf("%s starts with %s, while %s has %s", t.Id, where(u.Copy), id, where(other.Copy))
 			}
 		}
