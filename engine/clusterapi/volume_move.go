@@ -148,6 +148,7 @@ func (s *Server) proposeOperation(
 func describeMove(v state.View, started *operation.Started) *api.VolumeMove {
 	first, op := started.Rows[0], started.Operation
 	out := &api.VolumeMove{Operation: op.GetId(), From: first.NodeName, To: first.NodeName, Slots: op.GetSlots()}
+	out.Displaced = started.Displaced
 	if op != nil {
 		out.From, out.To = endsOf(v, first)
 	}

@@ -1,7 +1,6 @@
 package together
 
 import (
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -56,15 +55,11 @@ func TestAnUnusedCopyDoesNotBlockADrain(t *testing.T) {
 		_, err := c.run("orch node rm " + node)
 		assert.ErrorContains(t, err, "holds data")
 
-		// A copy that is in use only gets its place once an operator has given it up.
+		// It also makes way for a copy that is in use.
 		c.succeed("orch node activate " + node)
-		drain := "orch node drain " + c.nodeOf("shop/web.1") + " --volumes --wait"
-		output, err := c.run(drain)
-		if advice := regexp.MustCompile("orch volume rm [^`]*").FindString(output); assert.NotEmpty(t, advice, output) {
-			assert.Error(t, err)
-			c.succeed(advice, drain)
-			assert.Equal(t, node, c.nodeOf("shop/web.1"))
-		}
+		output := c.succeed("orch node drain " + c.nodeOf("shop/web.1") + " --volumes --wait")
+		assert.Contains(t, output, "orch volume export shop/uploads --node "+node+" --generation 0")
+		assert.Equal(t, node, c.nodeOf("shop/web.1"))
 	})
 	require.NoError(t, c.fault)
 }

@@ -113,6 +113,10 @@ func StartVolumeMove(
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Moving %s from %s to %s%s.\n",
 		SizedVolumes(move.Volumes...), move.From, move.To, with)
+	for _, row := range move.Displaced {
+		fmt.Fprintf(cmd.OutOrStdout(), "The unused copy of %s on %s is in the trash until you purge it; "+
+			"`orch volume export %[1]s --node %[2]s --generation %d` saves it.\n", row.Id, move.To, row.Generation)
+	}
 	return move, nil
 }
 

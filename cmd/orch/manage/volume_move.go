@@ -108,6 +108,9 @@ func moveQuestion(m *api.VolumeMove) string {
 	for _, slot := range m.Slots {
 		text += "  task " + slot + "\n"
 	}
+	for _, row := range m.Displaced {
+		text += fmt.Sprintf("The unused copy of %s on %s goes to the trash.\n", row.Id, m.To)
+	}
 	if len(m.Slots) > 0 {
 		text += "Tasks keep running during the copy, and are stopped briefly at its end.\n"
 	}

@@ -38,11 +38,26 @@ func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool)
 			case before == nil && after == nil, chosen != (after != nil && !after.InTrash()):
 			case commits && op.Kind == api.OperationMove:
 				o.moved(before, after)
-			case commits || rewinds || isAsked(cmp.Or(after, before)):
+			case commits || rewinds || isAsked(cmp.Or(after, before)) || o.isDisplaced(before, after):
 				o.answered(before, after)
 			}
 		}
 	}
+}
+
+// isDisplaced reports whether a copy that no slot has is set aside for good, to make way for one from a drained node.
+func (o *Oracle) isDisplaced(before, after *api.Volume) bool {
+	if before == nil || after == nil || before.InTrash() || !after.InTrash() || after.Trash.Until != nil {
+		return false
+	}
+	v := o.world.State.View()
+	arrives := func(row *api.Volume) bool {
+		return row.Busy() && row.Operation.Target == after.NodeId &&
+			v.Node(row.NodeId).GetAvailability() == api.NodeDrain
+	}
+	return slices.ContainsFunc(v.Copies(after.Id), arrives) && !slices.ContainsFunc(o.sets, func(d *dataset) bool {
+		return d.id == after.Id && d.copy.Host == after.NodeName && slices.ContainsFunc(d.slots, o.isDeclared)
+	})
 }
 
 // Destroy erases a copy behind the cluster's back, or all copies of a host if name is empty.

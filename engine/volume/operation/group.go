@@ -111,8 +111,9 @@ func current(v state.View, id string) []*api.Volume {
 
 // group is rows on one node, and the slots that take part in an operation on them.
 type group struct {
-	rows  []*api.Volume // sorted by key
-	users map[string]*user
+	rows      []*api.Volume // sorted by key
+	users     map[string]*user
+	displaces bool // it may take the place of unused copies on its target
 }
 
 // slots returns the ids of the slots that are declared, sorted.
@@ -129,7 +130,7 @@ func (g group) isGlobal(slot string) bool {
 func alone(v state.View, row *api.Volume) group {
 	users := usersOn(v, row.Stack(), row.NodeId)
 	maps.DeleteFunc(users, func(_ string, u *user) bool { return !slices.Contains(u.ids, row.Id) })
-	return group{[]*api.Volume{row}, users}
+	return group{rows: []*api.Volume{row}, users: users}
 }
 
 // tiedTo returns all that has to be on the same node as a row: the slots that use it, the slots that those are near or

@@ -53,13 +53,19 @@ func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 		return nil, cannot("move", r.Volume, err)
 	}
 	target, err := chooseTarget(v, g, r.To)
+	if err != nil && holdsUpDrain(v, g) {
+		g.displaces = true
+		target, err = chooseTarget(v, g, r.To)
+	}
 	if err != nil {
 		return nil, cannot("move", r.Volume, err)
 	}
-	return begin(v, g, &api.VolumeOperation{
+	started := begin(v, g, &api.VolumeOperation{
 		Id: r.ID, Kind: api.OperationMove, By: r.By, Source: row.NodeId, Target: target.Id,
 		MaxStop: durationpb.New(cmp.Or(r.MaxStop, defaultMaxStop)), Deadline: timestamppb.New(now.Add(checkTimeout)),
-	}, now), nil
+	}, now)
+	started.displace(v, now)
+	return started, nil
 }
 
 // rowToMove returns the row that a request means. It may have left the node r.From by the requested move.

@@ -106,7 +106,7 @@ func recoveryTarget(v state.View, g group, r RecoverRequest, stays *api.Volume) 
 		if n.Id == row.NodeId {
 			return cmp.Or(checkAgent(n), checkRestic(n))
 		}
-		moving := group{g.rows, maps.Clone(g.users)}
+		moving := group{rows: g.rows, users: maps.Clone(g.users)}
 		maps.DeleteFunc(moving.users, func(slot string, _ *user) bool { return g.isGlobal(slot) })
 		return cmp.Or(checkTarget(v, moving, n), checkRestic(n))
 	})

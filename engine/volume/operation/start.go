@@ -20,6 +20,7 @@ type Started struct {
 	Change    *api.ChangeVolumes   // to be proposed; nil: the request changes nothing
 	Rows      []*api.Volume        // that take part, as they are after the change
 	Operation *api.VolumeOperation // of the first row; nil: the volume is already where it should be
+	Displaced []*api.Volume        // unused copies on the target of a move, which Change puts into the trash
 	Runs      []*api.BackupRun     // of a restore, one for each row; they go into the same entry as Change
 }
 

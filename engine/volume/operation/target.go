@@ -78,7 +78,7 @@ func checkTarget(v state.View, g group, n *api.Node) error {
 		return fmt.Errorf("node %q is %s; `orch node activate %s` lets it take tasks again", n.Name, is, n.Name)
 	}
 	for _, row := range g.rows {
-		if err := checkPlace(v, row, n); err != nil {
+		if err := checkPlace(v, row, n, g.displaces); err != nil {
 			return err
 		}
 	}
@@ -86,11 +86,12 @@ func checkTarget(v state.View, g group, n *api.Node) error {
 }
 
 // checkPlace returns why a row can't come to a node, or nil.
-func checkPlace(v state.View, row *api.Volume, n *api.Node) error {
+func checkPlace(v state.View, row *api.Volume, n *api.Node, displaces bool) error {
 	for _, other := range current(v, row.Id) {
 		switch {
+		case other.NodeId == n.Id && displaces && isDisplaceable(v, other):
 		case other.NodeId == n.Id && other.Kind == api.VolumeManaged && volume.IsUnused(v, other):
-			return fmt.Errorf("node %q has its own copy of %q, which a move never replaces (nothing uses it: "+
+			return fmt.Errorf("node %q has its own copy of %q (nothing uses it: "+
 				"`orch volume rm %[2]s --node %[1]s` puts it into the trash)", n.Name, row.Id)
 		case other.NodeId == n.Id:
 			return fmt.Errorf("node %q has its own copy of %q, which a move never replaces", n.Name, row.Id)
