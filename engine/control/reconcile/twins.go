@@ -30,11 +30,11 @@ func (s *service) standsIn(twin *api.Slot) bool {
 		!slices.ContainsFunc(s.view.TasksIn(slot.Id), hasTakenOver)
 }
 
-// isInTheWay reports whether a slot, which may be nil, is a removed twin that must stop using its data: an operation or
-// its slot's version needs that to itself.
+// isInTheWay reports whether a slot, which may be nil, is an unwanted twin that must stop using its data: an operation
+// or its slot's version needs that to itself.
 func (s *service) isInTheWay(twin *api.Slot) bool {
 	slot := s.slotOfTwin(twin)
-	if slot == nil || !twin.Removed {
+	if slot == nil || s.surging(twin) {
 		return false
 	}
 	next := s.view.Version(s.svc.Id, slot.Version).GetTask()
