@@ -2,6 +2,7 @@ package cli
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,6 +34,17 @@ func TestAConsoleInAContainer(t *testing.T) {
 		require.Equal(t, test.code, cmd.ProcessState.ExitCode(), "%s", out)
 	}
 
+	deaf := c.Command("console", "s/a", "deaf", "out=ready", "wait")
+	out, err := deaf.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, deaf.Start())
+	_, err = out.Read(make([]byte, 1))
+	require.NoError(t, err)
+	require.NoError(t, deaf.Process.Signal(syscall.SIGTERM))
+	isGone := func() bool { return !strings.Contains(c.Orch("ps"), "+console") }
+	require.True(t, e2e.Becomes(e2e.Awaited, isGone), "a command that ignores SIGTERM is killed")
+	require.Error(t, deaf.Wait())
+
 	cmd := c.Command("console", "s/a", "size=100x30", "out=sized", "copy", "wait")
 	p := sits(t, cmd)
 	p.sees("sized")
@@ -47,6 +59,6 @@ func TestAConsoleInAContainer(t *testing.T) {
 	require.Error(t, e2e.Command(t, "docker", "logs", containers()[0]).Run())
 	require.NoError(t, cmd.Process.Kill())
 	require.Error(t, cmd.Wait())
-	require.True(t, e2e.Becomes(e2e.Awaited, func() bool { return !strings.Contains(c.Orch("ps"), "+console") }))
+	require.True(t, e2e.Becomes(e2e.Awaited, isGone))
 	require.Empty(t, containers())
 }

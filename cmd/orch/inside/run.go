@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	xterm "golang.org/x/term"
@@ -25,6 +26,10 @@ import (
 
 // maxInterrupts is how many times SIGINT or SIGTERM are passed on to a command before orch gives up on it.
 const maxInterrupts = 2
+
+// consoleGrace is how long a console may run after SIGTERM or SIGHUP. The first process of a container ignores signals
+// that it doesn't handle.
+const consoleGrace = 10 * time.Second
 
 // run connects this process's streams with a command in a task, or with the task's own program, and returns the exit
 // code of that as an error.
@@ -51,7 +56,8 @@ func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) err
 	if attached {
 		c = attachedStreams(cmd, l)
 	}
-	interrupted, stop := passSignals(l, c.Terminal != nil || attached) // first: in raw mode, no signal may end orch
+	// This comes first: in raw mode, no signal may end orch.
+	interrupted, stop := passSignals(l, c.Terminal != nil || attached, start.GetConsole() != nil)
 	defer stop()
 	reset := func() {}
 	if c.Terminal != nil && c.Stdin {
@@ -127,8 +133,9 @@ var linuxSignals = map[os.Signal]int32{
 
 // passSignals passes signals to the command until stop is called. With a terminal, keys such as Ctrl-C are part of the
 // input, and a signal is for orch itself: it closes interrupted.
-func passSignals(l *tunnels.Link, terminal bool) (interrupted <-chan struct{}, stop func()) {
+func passSignals(l *tunnels.Link, terminal, isConsole bool) (interrupted <-chan struct{}, stop func()) {
 	gaveUp := make(chan struct{})
+	isUnderNohup := isConsole && !terminal && signal.Ignored(syscall.SIGHUP)
 	signal.Reset(os.Interrupt, syscall.SIGTERM) // main would end this process
 	signals, done := make(chan os.Signal, 16), make(chan struct{})
 	signal.Notify(signals, append(slices.Collect(maps.Keys(linuxSignals)), syscall.SIGWINCH, syscall.SIGPIPE)...)
@@ -136,10 +143,14 @@ func passSignals(l *tunnels.Link, terminal bool) (interrupted <-chan struct{}, s
 	go func() {
 		defer close(done)
 		interrupts := 0
+		var late <-chan time.Time
 		for {
 			var s os.Signal
 			select {
 			case s = <-signals:
+			case <-late:
+				close(gaveUp)
+				return
 			case <-ctx.Done():
 				return
 			}
@@ -151,10 +162,14 @@ func passSignals(l *tunnels.Link, terminal bool) (interrupted <-chan struct{}, s
 			case s == syscall.SIGWINCH && terminal:
 				err = l.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Size{Size: windowSize()}})
 			case s == syscall.SIGWINCH, s == syscall.SIGPIPE: // the write returns an error, too
+			case s == syscall.SIGHUP && isUnderNohup:
 			case terminal, interrupts > maxInterrupts:
 				close(gaveUp)
 				return
 			default:
+				if isConsole && late == nil && (s == syscall.SIGTERM || s == syscall.SIGHUP) {
+					late = time.After(consoleGrace)
+				}
 				err = l.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Signal{Signal: linuxSignals[s]}})
 			}
 			if err != nil {
