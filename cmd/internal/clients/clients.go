@@ -93,7 +93,7 @@ func Explain(err error) string {
 		// A stream whose connection is lost ends with this message.
 		message, lost := strings.CutPrefix(c.Message(), "protocol error: incomplete envelope: ")
 		if c.Code() == connect.CodeUnimplemented {
-			return "this needs a newer orch on the cluster's engines: `orch bootstrap` upgrades them"
+			return "this needs a newer orch on the cluster's engines: run `orch upgrade HOSTS`"
 		}
 		if c.Code() == connect.CodeUnavailable || lost && !connect.IsWireError(err) {
 			return "the cluster does not answer: " + message

@@ -87,6 +87,8 @@ func (p *clusterStatus) examineService(s *api.StackStatus, svc *api.ServiceStatu
 		advice := "run `orch service inspect " + id + "`"
 		if svc.Autoscale != nil {
 			advice += ", `orch service scaling " + id + "`"
+		} else if svc.Mode == api.ModeJob {
+			advice = "run `orch job history " + id + "`"
 		}
 		add(service.finding(CodeServiceWarning, warning, advice).withLink(service).criticalIf(isFailing))
 	}

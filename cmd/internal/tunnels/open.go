@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -42,8 +43,8 @@ func Open(ctx context.Context, client clients.Cluster, start *api.TunnelStart) (
 			start.Target, openTimeout)
 	}
 	switch {
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		err = errors.New("this needs a newer orch on the cluster's engines: `orch bootstrap` upgrades them")
+	case connect.CodeOf(err) == connect.CodeUnimplemented, isUnknownKind(err):
+		err = errors.New("this needs a newer orch on the cluster's engines: run `orch upgrade HOSTS`")
 	case err == nil && first.GetTask() == nil:
 		err = errors.New("the engine gave an answer that this orch doesn't know: it may be too old")
 	}
@@ -56,6 +57,12 @@ func Open(ctx context.Context, client clients.Cluster, start *api.TunnelStart) (
 	}
 	go func() { l.ended <- l.Run() }() // Close waits for it
 	return l, nil
+}
+
+// isUnknownKind reports whether a released engine has refused a kind of tunnel that is newer than it is.
+func isUnknownKind(err error) bool {
+	return connect.CodeOf(err) == connect.CodeInvalidArgument &&
+		strings.HasSuffix(err.Error(), "this engine may be too old for that")
 }
 
 // Cancel ends the tunnel, without waiting for that.
