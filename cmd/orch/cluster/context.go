@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -111,7 +112,8 @@ func contextImport() *cobra.Command {
 	return &cobra.Command{
 		Use: "import NAME FILE", Short: "Add a context that an admin created with `orch operator add`",
 		Long: "Save a file from `orch operator add`, or base64 of it, as a context. If FILE is\n" +
-			"-, it is read from standard input. To select it, run `orch context use NAME`.",
+			"-, it is read from standard input. To select it, run `orch context use NAME`.\n" +
+			"If NAME has another operator's key, that is kept as the context NAME-old.",
 		Args: cli.Exactly("a name", "a file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := importedContext(cmd, args[1])
@@ -137,12 +139,52 @@ func importedContext(cmd *cobra.Command, file string) (*clients.Context, error) 
 
 // saveContext saves a context under the name that the operator chose.
 func saveContext(cmd *cobra.Command, name string, c *clients.Context) error {
+	if name == clients.LocalContext {
+		return errors.New(`context "local" is this machine's cluster: choose another name`)
+	}
+	if err := keepReplaced(cmd, name, c); err != nil {
+		return err
+	}
 	err := clients.WriteContext(name, c)
 	if current, _ := clients.CurrentContext(); current == name { // with an error, no context is selected
 		return cli.Report(cmd, err, "Context %s is saved, and commands already use it.", name)
 	}
 	return cli.Report(cmd, err, "Context %[1]s is saved, but not selected, so commands don't use it yet.\n"+
 		"Select it with `orch context use %[1]s`, or pass --context %[1]s to a command.", name)
+}
+
+// keepReplaced saves a context under another name if next would replace its operator's key, which may be the only copy.
+func keepReplaced(cmd *cobra.Command, name string, next *clients.Context) error {
+	names, err := clients.ContextNames()
+	if err != nil || !slices.Contains(names, name) {
+		return err
+	}
+	old, err := clients.ReadContext(name)
+	if err != nil || old.Key == "" || holderOf(old) == holderOf(next) {
+		return nil // an import is also how a corrupt context is repaired
+	}
+	kept := name + "-old"
+	for n := 2; slices.Contains(names, kept); n++ {
+		kept = fmt.Sprintf("%s-old-%d", name, n)
+	}
+	if err := clients.WriteContext(kept, old); err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "Context %s had another operator's key, which is kept as context %s.\n", name, kept)
+	return nil
+}
+
+// holderOf identifies the cluster and the operator of a context, or returns "" if it has no certificate.
+func holderOf(c *clients.Context) string {
+	creds, err := c.ParseCredentials()
+	if err != nil {
+		return ""
+	}
+	certificate, err := x509.ParseCertificate(creds.Certificate)
+	if err != nil {
+		return ""
+	}
+	return creds.ClusterId + " " + certificate.Subject.String()
 }
 
 func contextRm() *cobra.Command {
