@@ -29,6 +29,11 @@ func renamingStack(service string, replicas int32, volumes ...string) *api.Stack
 func (d *desk) deployMounts(s *api.StackSpec, want ...string) {
 	d.Helper()
 	d.must(s)
+	d.wantMounts(want...)
+}
+
+func (d *desk) wantMounts(want ...string) {
+	d.Helper()
 	require.NoError(d, d.world.Advance(time.Hour))
 	var got []string
 	for task, uses := range d.world.Mounted() {
@@ -48,10 +53,52 @@ func TestEachSlotKeepsItsRenamedVolume(t *testing.T) {
 	d.deployMounts(renamingStack("db", 2, "b-#<a"), "s/db.1 s/a", "s/db.2 s/b-2")
 	d.deployMounts(renamingStack("db", 2, "c-#<b-#"), "s/db.1 s/a", "s/db.2 s/b-2")
 	for _, volume := range []string{"c-#<b-#", "c-#<b-#", "c-#"} {
-		d.deployMounts(renamingStack("db", 3, volume), "s/db.1 s/a", "s/db.2 s/b-2", "s/db.3 s/c-3")
+		d.deployMounts(renamingStack("db", 3, volume), "s/db.1 s/a", "s/db.2 s/b-2", "s/db.3 s/b-3")
 	}
 	require.EqualValues(t, 5, d.View().Stack("s").Release)
 	d.deployMounts(renamingStack("db", 1, "e<c-1"), "s/db.1 s/a")
+}
+
+func TestLaterSlotsKeepTheirDataUnderThePreviousName(t *testing.T) {
+	d := newDesk(t)
+	d.deployMounts(renamingStack("db", 1, "a-#"), "s/db.1 s/a-1")
+	version := d.View().Service("s/db").Version
+	d.deployMounts(renamingStack("db", 1, "b-#<a-#"), "s/db.1 s/a-1")
+	for _, volume := range []string{"b-#", "a-#", "c-#<b-#", "a-#<c-#", "b-#<a-#"} {
+		d.deployMounts(renamingStack("db", 2, volume), "s/db.1 s/a-1", "s/db.2 s/a-2")
+	}
+	d.deployMounts(renamingStack("db", 3, "e-#<b-#"), "s/db.1 s/a-1", "s/db.2 s/a-2", "s/db.3 s/a-3")
+	require.Equal(t, "e-3", d.View().VolumeNames("s").Present("a-3"))
+	require.Equal(t, version, d.View().Service("s/db").Version, "no task was replaced")
+}
+
+func TestASlotKeepsWhatItHasUnderTheNewName(t *testing.T) {
+	d := newDesk(t)
+	d.deployMounts(renamingStack("db", 1, "b-2"), "s/db.1 s/b-2")
+	d.deployMounts(renamingStack("db", 1, "a-#"), "s/db.1 s/a-1")
+	d.deployMounts(renamingStack("db", 1, "b-#<a-#"), "s/db.1 s/a-1")
+	for _, volume := range []string{"b-#", "a-#"} {
+		d.deployMounts(renamingStack("db", 2, volume), "s/db.1 s/a-1", "s/db.2 s/b-2")
+	}
+}
+
+func TestNewSlotsDoNotStartOnAVolumeThatTheyLose(t *testing.T) {
+	d := newDesk(t)
+	d.deployMounts(renamingStack("db", 1, "a"), "s/db.1 s/a")
+	d.deployMounts(renamingStack("db", 1, "b-#<a"), "s/db.1 s/a")
+	_, err := d.run(renamingStack("db", 2, "a"), false)
+	wants(t, "a second slot on an empty b-2", err, "deploy the new name first")
+
+	d.deployMounts(renamingStack("db", 2, "b-#"), "s/db.1 s/a", "s/db.2 s/b-2")
+	d.deployMounts(renamingStack("db", 1, "a"), "s/db.1 s/a")
+	rollBack := func(pace string) error {
+		r := connect.NewRequest(&api.RollbackStackRequest{Stack: "s", Pace: pace})
+		return errorOf(d.RollbackStack(t.Context(), r))
+	}
+	wants(t, "a rollback like an update", rollBack(api.PaceStrategy), "deploy the new name first")
+	require.NoError(t, rollBack(""))
+	d.wantMounts("s/db.1 s/a", "s/db.2 s/b-2")
+	require.EqualValues(t, 2, d.View().Slot("s/db.2").Attempts, "it has only ever had b-2")
 }
 
 func TestARenamedServiceWaitsForItsRenamedVolume(t *testing.T) {

@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -101,15 +102,16 @@ func TestARenameIsAdvisedWhereItKeepsTheData(t *testing.T) {
 		"or run `orch volume rename app/a b` first."
 	const export = "orch volume export"
 	for _, c := range []struct {
-		runs, next, want  string
-		removed, rollback bool
+		runs, next, want, from string
+		removed, rollback      bool
 	}{
 		{runs: "db a", next: "db b", want: both},
 		{runs: "db a", next: "pg b", want: both},
 		{runs: "db a global", next: "db b global", want: both},
 		{runs: "db a", next: "db b-SLOT", want: "`orch volume rename app/a b-1`"},
-		{runs: "db a-SLOT", next: "db b", want: `renamed_from = "a-1"`},
+		{runs: "db a-SLOT", next: "db b", want: `renamed_from = "a-1"`, from: "a-1"},
 		{runs: "db a-SLOT x2", next: "db b-SLOT x2", want: "set the volume's renamed_from to its previous name."},
+		{runs: "db a-SLOT global", next: "db b-SLOT global", want: "its previous name."},
 		{runs: "db a", next: "db b", removed: true, want: "x-orch-renamed-from: a)."},
 		{runs: "db a", next: "db b", rollback: true, want: "To keep the data, run `orch volume rename app/a b`"},
 		{runs: "db a x2 max=1", next: "db b-SLOT x2", want: export},
@@ -133,7 +135,7 @@ func TestARenameIsAdvisedWhereItKeepsTheData(t *testing.T) {
 			}
 			require.Contains(t, detached("")[0].Advice, c.want)
 			if c.want != export {
-				require.Empty(t, detached(app(c.runs).Volumes[0].Name))
+				require.Empty(t, detached(cmp.Or(c.from, app(c.runs).Volumes[0].Name)))
 			}
 		})
 	}

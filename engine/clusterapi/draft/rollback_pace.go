@@ -10,10 +10,15 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/volume/rename"
 )
 
 // SetPace sets how the draft of a rollback replaces tasks, and warns of what that leaves out. "" is the default.
 func (d *Draft) SetPace(v state.View, pace string) error {
+	// At any other pace, new slots start at the version that the rollback returns to.
+	if err := rename.CheckCounts(v, d.Release.Spec); err != nil && pace == api.PaceStrategy {
+		return invalid("%v, or leave out --strategy", err)
+	}
 	set := v.Cluster().GetVersion()
 	switch pace = cmp.Or(pace, api.PacePolicy); {
 	case pace != api.PacePolicy && pace != api.PaceNow && pace != api.PaceStrategy:

@@ -24,6 +24,9 @@ func (d *Draft) resolveVolumes(v state.View) error {
 	if err := d.names.Resolve(d.Release.Spec); err != nil {
 		return refusal(Invalid, err)
 	}
+	if err := rename.CheckCounts(v, d.Release.Spec); err != nil && !d.isRollback { // for those, SetPace decides
+		return refusal(Invalid, err)
+	}
 	if d.bundle != nil {
 		d.Warnings = append(d.Warnings, d.names.Warnings...)
 	}

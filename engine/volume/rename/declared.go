@@ -35,8 +35,13 @@ func (n *Names) follow(stack *api.StackSpec, vol *api.VolumeSpec) error {
 			}
 		}
 		for _, slot := range slots {
-			if err := n.followSlot(svc, vol, api.TaskNames{Slot: slot}); err != nil {
+			names := api.TaskNames{Slot: slot}
+			if err := n.followSlot(svc, vol, names); err != nil {
 				return err
+			}
+			if api.PerTask(vol.RenamedFrom) &&
+				n.row.Stored(names.Fill(vol.RenamedFrom)) == n.row.Stored(names.Fill(vol.Name)) {
+				n.renameSlots(vol.RenamedFrom, vol.Name)
 			}
 		}
 	}
@@ -95,7 +100,7 @@ func yields(stack string, svc *api.ServiceSpec, declared, name string) bool {
 			return true
 		}
 	}
-	return renamed[name] == "" && pattern(stack, svc, declared).MatchString(name)
+	return renamed[name] == "" && !api.PerTask(name) && pattern(stack, svc, declared).MatchString(name)
 }
 
 // mounts reports whether any task of a stack may mean a name by a declared one.

@@ -36,6 +36,12 @@ func Of(v state.View, stack string) *Names {
 			n.row.Aliases[alias], n.row.Newest[stored] = stored, old.Present(stored)
 		}
 	}
+	kept := slices.Collect(maps.Keys(n.row.Aliases))
+	for alias, stored := range old.GetAliases() { // a per-slot name stays for as long as any slot's name does
+		if api.PerTask(alias) && slices.ContainsFunc(kept, func(s string) bool { return spec.MayName(alias, s) }) {
+			n.row.Aliases[alias], n.row.Newest[stored] = stored, old.Present(stored)
+		}
+	}
 	return n
 }
 
@@ -69,7 +75,7 @@ func (n *Names) isKnown(stored string) bool {
 
 // all returns the aliases, and the names of all volumes that have rows or backups.
 func (n *Names) all() []string {
-	names := slices.Collect(maps.Keys(n.row.Aliases))
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(n.row.Aliases)), api.PerTask)
 	for _, row := range n.view.VolumesOf(n.row.Stack) {
 		names = append(names, row.Name())
 	}

@@ -26,6 +26,13 @@ func (n *Names) Resolve(stack *api.StackSpec) error {
 	if len(n.row.Aliases) == 0 {
 		return nil
 	}
+	for _, svc := range stack.Services {
+		for _, m := range svc.Task.GetMounts() {
+			if err := n.linkSlots(svc, m.Source); err != nil {
+				return spec.Problem{Origin: m.Origin, Text: err.Error()}
+			}
+		}
+	}
 	if err := n.checkDistinct(stack); err != nil {
 		return err
 	}
@@ -42,9 +49,6 @@ func (n *Names) Resolve(stack *api.StackSpec) error {
 	stack.Volumes = slices.Collect(maps.Values(volumes))
 	for _, svc := range stack.Services {
 		replaceNames(svc, stored)
-		if err := n.checkCount(svc); err != nil {
-			return err
-		}
 	}
 	spec.Normalize(stack)
 	return nil
@@ -59,9 +63,12 @@ func (n *Names) resolved(stack *api.StackSpec, vol *api.VolumeSpec) string {
 		return n.row.Stored(vol.Name)
 	}
 	name, before := api.SplitRenamed(vol.Name)
-	renamed := map[string]string{}
+	name, renamed := n.row.Stored(name), map[string]string{}
 	for alias, stored := range n.row.Aliases {
-		if before[alias] != "" || mounts(stack, vol.Name, alias) {
+		isMeant := func(svc *api.ServiceSpec) bool {
+			return spec.Mounts(svc.Task, vol.Name) && yields(stack.Name, svc, name, alias)
+		}
+		if spec.MayName(name, alias) && (before[alias] != "" || slices.ContainsFunc(stack.Services, isMeant)) {
 			renamed[alias] = stored
 		}
 	}
@@ -87,24 +94,6 @@ func (n *Names) checkDistinct(stack *api.StackSpec) error {
 		if seen[stored] = name; name != n.row.Present(stored) && !stack.Volumes[i].External {
 			n.Warnings = append(n.Warnings, fmt.Sprintf("Volume %q was renamed to %q. Both names mean the same data.",
 				name, n.row.Present(stored)))
-		}
-	}
-	return nil
-}
-
-// checkCount refuses more replicas while a service changes to renamed per-slot volumes. New slots start at the previous
-// version, so they would write to the first slot's volume, or to one that they are about to lose.
-func (n *Names) checkCount(svc *api.ServiceSpec) error {
-	old := n.view.Service(spec.ServiceID(n.row.Stack, svc.Name))
-	if old == nil || old.Removed || spec.MaxReplicas(svc) <= max(spec.MaxReplicas(old.Spec), 1) {
-		return nil
-	}
-	stable := n.view.Version(old.Id, old.StableVersion).GetTask()
-	for _, m := range svc.Task.GetMounts() {
-		_, renamed := api.SplitRenamed(m.Source)
-		if renamed != nil && spec.MountsSame(stable, m.Source) && !spec.Mounts(stable, m.Source) {
-			return spec.Problem{Origin: svc.Origin, Text: fmt.Sprintf("service %q can't get more replicas while its "+
-				"volume is renamed: deploy the new name first, and add replicas once that has succeeded", svc.Name)}
 		}
 	}
 	return nil
