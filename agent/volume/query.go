@@ -37,7 +37,7 @@ func (k *Keeper) Answer(ctx context.Context, q *api.VolumeQuery) (*api.Answer, e
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, held...)
+		all = append(append(all, held...), k.filled(ctx, s, q.GetCandidates())...)
 	}
 	if orders == nil { // an older engine would take them for the cluster's
 		all = slices.DeleteFunc(all, func(h holding) bool { return h.Unowned })

@@ -2651,10 +2651,12 @@ func (x *AddressQuery) GetPort() uint32 {
 
 // VolumeQuery lists the stacks' volumes on a node.
 type VolumeQuery struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Remove        string                 `protobuf:"bytes,1,opt,name=remove,proto3" json:"remove,omitempty"`      // stack/name of a volume to delete first; empty: none
-	Sizes         bool                   `protobuf:"varint,2,opt,name=sizes,proto3" json:"sizes,omitempty"`       // measure them, as far as that is possible in a few seconds
-	Progress      bool                   `protobuf:"varint,3,opt,name=progress,proto3" json:"progress,omitempty"` // only return Answer.volume_work
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Remove   string                 `protobuf:"bytes,1,opt,name=remove,proto3" json:"remove,omitempty"`      // stack/name of a volume to delete first; empty: none
+	Sizes    bool                   `protobuf:"varint,2,opt,name=sizes,proto3" json:"sizes,omitempty"`       // measure them, as far as that is possible in a few seconds
+	Progress bool                   `protobuf:"varint,3,opt,name=progress,proto3" json:"progress,omitempty"` // only return Answer.volume_work
+	// Folders and external volumes that have no rows yet. The answer includes those in which the node sees data.
+	Candidates    []*Volume `protobuf:"bytes,4,rep,name=candidates,proto3" json:"candidates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2708,6 +2710,13 @@ func (x *VolumeQuery) GetProgress() bool {
 		return x.Progress
 	}
 	return false
+}
+
+func (x *VolumeQuery) GetCandidates() []*Volume {
+	if x != nil {
+		return x.Candidates
+	}
+	return nil
 }
 
 // HostVolume is a volume of a stack on one node.
@@ -5381,11 +5390,14 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04logs\x18\r \x03(\v2\x13.orch.v1.LoggedTaskB\x04\x88\xb5\x18\fR\x04logs\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
-	"\x04port\x18\x02 \x01(\rR\x04port\"c\n" +
+	"\x04port\x18\x02 \x01(\rR\x04port\"\x9a\x01\n" +
 	"\vVolumeQuery\x12\x16\n" +
 	"\x06remove\x18\x01 \x01(\tR\x06remove\x12\x1a\n" +
 	"\x05sizes\x18\x02 \x01(\bB\x04\x88\xb5\x18\vR\x05sizes\x12 \n" +
-	"\bprogress\x18\x03 \x01(\bB\x04\x88\xb5\x18\vR\bprogress\"\xf0\x02\n" +
+	"\bprogress\x18\x03 \x01(\bB\x04\x88\xb5\x18\vR\bprogress\x125\n" +
+	"\n" +
+	"candidates\x18\x04 \x03(\v2\x0f.orch.v1.VolumeB\x04\x88\xb5\x18\fR\n" +
+	"candidates\"\xf0\x02\n" +
 	"\n" +
 	"HostVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
@@ -5796,50 +5808,51 @@ var file_engine_api_agent_proto_depIdxs = []int32{
 	90,  // 82: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
 	91,  // 83: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
 	49,  // 84: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	74,  // 85: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	92,  // 86: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	23,  // 87: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	88,  // 88: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	27,  // 89: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	93,  // 90: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	94,  // 91: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 92: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 93: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	69,  // 94: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	95,  // 95: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	96,  // 96: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	69,  // 97: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	69,  // 98: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	74,  // 99: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	69,  // 100: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	74,  // 101: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	35,  // 102: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	36,  // 103: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	74,  // 104: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	38,  // 105: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	40,  // 106: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	33,  // 107: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	41,  // 108: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	34,  // 109: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	39,  // 110: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	33,  // 111: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	74,  // 112: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	69,  // 113: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	74,  // 114: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	50,  // 115: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	74,  // 116: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	74,  // 117: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	53,  // 118: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	74,  // 119: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 120: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	52,  // 121: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 122: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	54,  // 123: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	122, // [122:124] is the sub-list for method output_type
-	120, // [120:122] is the sub-list for method input_type
-	120, // [120:120] is the sub-list for extension type_name
-	120, // [120:120] is the sub-list for extension extendee
-	0,   // [0:120] is the sub-list for field type_name
+	92,  // 85: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	74,  // 86: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	92,  // 87: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	23,  // 88: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	88,  // 89: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	27,  // 90: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	93,  // 91: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	94,  // 92: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 93: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 94: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	69,  // 95: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	95,  // 96: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	96,  // 97: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	69,  // 98: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	69,  // 99: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	74,  // 100: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	69,  // 101: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	74,  // 102: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	35,  // 103: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	36,  // 104: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	74,  // 105: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	38,  // 106: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	40,  // 107: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	33,  // 108: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	41,  // 109: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	34,  // 110: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	39,  // 111: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	33,  // 112: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	74,  // 113: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	69,  // 114: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	74,  // 115: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	50,  // 116: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	74,  // 117: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	74,  // 118: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	53,  // 119: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	74,  // 120: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 121: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	52,  // 122: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 123: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	54,  // 124: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	123, // [123:125] is the sub-list for method output_type
+	121, // [121:123] is the sub-list for method input_type
+	121, // [121:121] is the sub-list for extension type_name
+	121, // [121:121] is the sub-list for extension extendee
+	0,   // [0:121] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }

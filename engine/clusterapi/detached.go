@@ -21,10 +21,15 @@ const (
 func (s *Server) detached(ctx context.Context, d *draft.Draft, sizes bool) []*api.DetachedData {
 	v := s.Store.View()
 	var nodes []*api.Node
+	var candidates []*api.Volume
 	index := map[string]int{} // in nodes, by id
+	isCandidate := map[volume.Identity]bool{}
 	suspected := d.Detached(v, func(row *api.Volume) *api.HostVolume {
 		if _, listed := index[row.NodeId]; !listed && v.Node(row.NodeId) != nil && state.KnowsRows(v.Node(row.NodeId)) {
 			index[row.NodeId], nodes = len(nodes), append(nodes, v.Node(row.NodeId))
+		}
+		if id := volume.IdentityOf(row); !row.Exists && row.Kind != api.VolumeManaged && !isCandidate[id] {
+			isCandidate[id], candidates = true, append(candidates, row)
 		}
 		return nil
 	})
@@ -38,7 +43,7 @@ func (s *Server) detached(ctx context.Context, d *draft.Draft, sizes bool) []*ap
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	answers, silent := askAll(ctx, s.Nodes, nodes, func() *api.Ask {
-		return &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Sizes: sizes}}}
+		return &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Sizes: sizes, Candidates: candidates}}}
 	})
 	return d.Detached(v, func(row *api.Volume) *api.HostVolume {
 		i, asked := index[row.NodeId]

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -13,7 +14,8 @@ import (
 	"orch/engine/volume/rename"
 )
 
-// Held returns what a row's node says about its copy right now, or nil if that is unknown.
+// Held returns what a row's node says about its copy right now, or nil if that is unknown. It also gets the
+// VolumeQuery.candidates, as rows that don't exist.
 type Held func(row *api.Volume) *api.HostVolume
 
 // mountCheck compares what services have at their mounts with what a release gives them there.
@@ -24,6 +26,7 @@ type mountCheck struct {
 	held       Held
 	old, next  *api.StackSpec
 	isRollback bool
+	isBlind    bool // the caller must not learn which paths the nodes have
 }
 
 // detachment is data that leaves a mount.
@@ -43,7 +46,7 @@ type detachment struct {
 func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 	c := &mountCheck{
 		view: v, ledger: place.NewLedger(v), held: held, old: running(v, d.Release.Stack), next: d.Release.Spec,
-		names: d.names, isRollback: d.isRollback,
+		names: d.names, isRollback: d.isRollback, isBlind: d.blind,
 	}
 	add := func(x detachment) {
 		if len(x.rows) > 0 {
@@ -107,6 +110,7 @@ func (c *mountCheck) changed(svc, next *api.ServiceSpec, m *api.Mount) detachmen
 	for _, key := range c.keysToCompare(svc, m, x.instead) {
 		gets := c.rowsAt(c.next, next, x.instead, key)
 		remains := svc.Mode != next.Mode || slices.Contains(remaining, key)
+		isFilled := sync.OnceValue(func() bool { return len(gets) == 0 && c.isFilled(next, x.instead, key) })
 		for _, row := range c.rowsAt(c.old, svc, m, key) {
 			if slices.Contains(gets, row) || c.isAliasOf(x.instead, row) || !c.mayHaveData(row) {
 				continue
@@ -114,7 +118,7 @@ func (c *mountCheck) changed(svc, next *api.ServiceSpec, m *api.Mount) detachmen
 			if !slices.Contains(x.rows, row) {
 				x.rows = append(x.rows, row)
 			}
-			isReplaced := slices.ContainsFunc(gets, func(o *api.Volume) bool {
+			isReplaced := isFilled() || slices.ContainsFunc(gets, func(o *api.Volume) bool {
 				return c.hasData(o) && (next.Mode != api.ModeGlobal || o.NodeId == row.NodeId)
 			})
 			x.startsEmpty = x.startsEmpty || !isReplaced && (remains || next.Mode == api.ModeGlobal)
@@ -147,13 +151,14 @@ func (c *mountCheck) removed(svc *api.ServiceSpec, m *api.Mount) detachment {
 // returned returns the data that a new service had before it or its stack was removed, if it now writes to something
 // that has never existed instead. Only the rows remember it, and they don't know its targets.
 func (c *mountCheck) returned(svc *api.ServiceSpec) detachment {
-	x := detachment{service: svc, startsEmpty: true}
+	x := detachment{service: svc}
+	var fresh []*api.Mount
 	data := spec.DataOf(c.next, spec.FoldersOf(nil), svc.Name, svc.Task)
 	for _, m := range slices.Backward(svc.Task.GetMounts()) {
 		isWritten := func(d spec.Data) bool { return d.Writes && d.Name == spec.SourceOf(c.next, svc.Name, m) }
 		exists := func(key string) bool { return len(c.rowsAt(c.next, svc, m, key)) > 0 }
 		if slices.ContainsFunc(data, isWritten) && !slices.ContainsFunc(c.keysToCompare(svc, m, nil), exists) {
-			x.instead, x.target = m, path.Clean(m.Target)
+			x.instead, x.target, fresh = m, path.Clean(m.Target), append(fresh, m)
 		}
 	}
 	if x.instead == nil {
@@ -166,7 +171,16 @@ func (c *mountCheck) returned(svc *api.ServiceSpec) detachment {
 			x.rows = append(x.rows, row)
 		}
 	}
-	x.rows = c.unmounted(c.old, c.unmounted(c.next, x.rows))
+	if x.rows = c.unmounted(c.old, c.unmounted(c.next, x.rows)); len(x.rows) == 0 {
+		return x
+	}
+	for _, m := range fresh {
+		for _, key := range c.keysToCompare(svc, m, nil) {
+			if !c.isFilled(svc, m, key) {
+				x.instead, x.target, x.startsEmpty = m, path.Clean(m.Target), true
+			}
+		}
+	}
 	return x
 }
 

@@ -100,3 +100,46 @@ func (c *mountCheck) hasData(row *api.Volume) bool {
 	h := c.held(row)
 	return place.HoldsData(row) || h != nil && !h.Empty
 }
+
+// isFilled reports whether a mount without rows, which may be nil, has data on every node that may run a slot. It asks
+// held about all of those, whatever the first one says.
+func (c *mountCheck) isFilled(svc *api.ServiceSpec, m *api.Mount, key string) bool {
+	if c.isBlind || m.GetType() != api.MountBind && !spec.DeclaredVolume(c.next, m.GetSource()).GetExternal() {
+		return false
+	}
+	d := spec.Data{Kind: api.VolumeFolder, Name: spec.SourceOf(c.next, svc.Name, m)}
+	if m.Type == api.MountVolume {
+		d.Kind = api.VolumeExternal
+	}
+	nodes, filled := c.nodesOf(svc, m, key), 0
+	for _, n := range nodes {
+		names := api.TaskNames{Slot: key, Node: n.Name, Label: func(name string) string { return n.Labels[name] }}
+		h := c.held(&api.Volume{
+			Id: api.VolumeID(c.next.Name, d.NameFor(names)), Kind: d.Kind, Runtime: svc.Task.Runtime, NodeId: n.Id,
+		})
+		if h != nil && !h.Empty {
+			filled++
+		}
+	}
+	return filled > 0 && filled == len(nodes)
+}
+
+// nodesOf returns the nodes on which a slot of the release may get a mount, given its constraints and its other data.
+func (c *mountCheck) nodesOf(svc *api.ServiceSpec, m *api.Mount, key string) []*api.Node {
+	tied := map[string]bool{} // by id
+	switch {
+	case svc.Mode != api.ModeGlobal:
+		for _, d := range spec.DataOf(c.next, spec.FoldersOf(nil), svc.Name, svc.Task) {
+			for _, row := range c.ledger.Rows(c.next.Name, d) {
+				if place.HoldsData(row) {
+					tied[row.NodeId] = true
+				}
+			}
+		}
+	case strings.Contains(m.Source, api.TaskPlaceholder("slot")):
+		tied[c.view.NodeNamed(key).GetId()] = true
+	}
+	return slices.DeleteFunc(slices.Clone(c.view.Nodes()), func(n *api.Node) bool {
+		return !spec.Fits(svc, n) || len(tied) > 0 && !tied[n.Id]
+	})
+}

@@ -24,7 +24,8 @@ func TestDetached(t *testing.T) {
 	for name, c := range map[string]struct {
 		earlier, runs, action, next, want string
 		edit                              func(*api.StackSpec)
-		empty, silent, rollback           bool
+		empty, silent, rollback, blind    bool
+		filled                            string // the nodes that have files in a source without a row
 	}{
 		"unchanged":       {runs: "db data /srv", next: "db data /srv/"},
 		"another replica": {runs: "db d-SLOT", next: "db d-SLOT x2"},
@@ -44,6 +45,12 @@ func TestDetached(t *testing.T) {
 		"to a bind":               {runs: "db data", next: "db /srv", want: "! db gets folder /srv at /0, which may"},
 		"another folder":          {runs: "db /srv/a", next: "db /srv/b", want: "! db gets folder /srv/b"},
 		"a folder that it reads":  {runs: "db /srv/a:ro", next: "db /srv/b:ro"},
+		"a filled folder":         {runs: "db /a", next: "db /b", filled: "ab", want: "= db gets folder /b at /0;"},
+		"a filled external one":   {runs: "db data", next: "db ext:x", filled: "ab", want: "= db"},
+		"filled on one node":      {runs: "db /a @a", next: "db /b", filled: "a", want: "! db"},
+		"filled on its node":      {runs: "db /a @a", next: "db /b @a", filled: "a", want: "= db"},
+		"filled beside its data":  {runs: "db /a data @a", next: "db /b data", filled: "a", want: "= db"},
+		"a viewer's guess":        {runs: "db /a", next: "db /b", filled: "ab", blind: true, want: "! db"},
 		"its name in Docker":      {runs: "db data", next: "db ext:orch_app_data"},
 		"its folder as a device": {runs: "db /srv", next: "db data",
 			edit: func(s *api.StackSpec) { s.Volumes[0].Options = map[string]string{"device": "/srv", "o": "bind"} }},
@@ -75,13 +82,13 @@ func TestDetached(t *testing.T) {
 				succeed(t, w.SetStack("app", c.action))
 				succeed(t, w.Settle())
 			}
-			d := &Draft{Release: &api.Release{Stack: "app", Spec: app(c.next)}, isRollback: c.rollback}
+			d := &Draft{Release: &api.Release{Stack: "app", Spec: app(c.next)}, isRollback: c.rollback, blind: c.blind}
 			if c.edit != nil {
 				c.edit(d.Release.Spec)
 			}
 			succeed(t, d.resolveVolumes(w.State.View()))
-			got := d.Detached(w.State.View(), func(*api.Volume) *api.HostVolume {
-				if c.silent {
+			got := d.Detached(w.State.View(), func(row *api.Volume) *api.HostVolume {
+				if c.silent || !row.Exists && !strings.Contains(c.filled, row.NodeId) {
 					return nil
 				}
 				return &api.HostVolume{Empty: c.empty, Size: proto.Uint64(2048)}
