@@ -147,8 +147,10 @@ func (f *fixture) serve(t *testing.T) {
 		Watch: func() clusterapi.Watcher { return silent{} }, Logger: slog.New(slog.DiscardHandler),
 		Nodes: noAgents{},
 	}))
-	// Nothing runs tasks here, so a command must not wait for them.
-	mux.HandleFunc(apiconnect.ClusterServiceWatchStackProcedure, http.NotFound)
+	// Nothing runs tasks here, so a command must not wait for them. It would retry most other errors.
+	mux.HandleFunc(apiconnect.ClusterServiceWatchStackProcedure, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+	})
 	mux.HandleFunc(apiconnect.ClusterServiceListImagesProcedure, http.NotFound) // there is no store of images
 	admin := ca.Identity{Role: ca.Operator, ID: "root@n1", Level: api.RoleAdmin, Verified: true, Local: true}
 	server := &http.Server{
