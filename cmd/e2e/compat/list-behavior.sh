@@ -24,6 +24,7 @@ try() {
 	echo "$when: orch $*: exits with $code"
 	awk -F '  +' -v command="$when: orch $*" '/^[A-Z ][A-Z0-9 %\/]+$/ && sub(/^ */, "") && NF > 1 {
 		for (i = 1; i <= NF; i++) if ($i != "") print command ": column " i " of " $1 " is " $i
+		if (command !~ /wide/) print command ": the last column of " $1 " is " $NF
 	}' /tmp/out
 }
 # shellcheck disable=SC2086

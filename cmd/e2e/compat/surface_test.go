@@ -42,6 +42,8 @@ var parts = map[string]func(*testing.T, subject, surface){
 	"metrics":  listMetrics,
 }
 
+const onlyWide = "only in 5521930; 0.1.0 has it with -o wide"
+
 // lost has the lines that can't be kept, with the reasons.
 var lost = map[string]string{
 	"secret(mode) defaults to 0o400": "only in 5521930; the services that it deployed keep that mode",
@@ -49,6 +51,12 @@ var lost = map[string]string{
 	"no cluster: orch down --yes: exits with 1":                      "only in 5521930; 0.1.0 exits with 0",
 	"running: orch volume ls -o wide: column 4 of VOLUME is RUNTIME": "only in 5521930; 0.1.0 has SIZE there",
 	"running: orch volume ls -o wide: column 5 of VOLUME is PLACE":   "only in 5521930; 0.1.0 has STATE there",
+
+	// Scripts for 0.1.0 may read the last column, so none can be appended.
+	"running: orch node ls: column 6 of NAME is LABELS":               onlyWide,
+	"running: orch node ls: column 7 of NAME is RUNTIMES":             onlyWide,
+	"running: orch node ls: column 8 of NAME is WHY":                  onlyWide,
+	"running: orch stack releases app: column 7 of RELEASE is REASON": onlyWide,
 
 	"orch test: output": "a later release has Output, and Go's decoders ignore case: they would fail on this list",
 }

@@ -26,8 +26,6 @@ type Compact struct {
 	// for each row. Each starts with NotePrefix and the first cell of its row.
 	Notes      []string
 	NotePrefix string
-	// Piped is how many of the table's columns a script gets instead, with their whole cells; 0: as on a terminal.
-	Piped int
 }
 
 // Add adds a row.
@@ -49,11 +47,7 @@ func (t *Table) Print(cmd *cobra.Command, output string) error {
 }
 
 func (t *Table) printCompact(cmd *cobra.Command) error {
-	c, terminal := *t.Compact, term.NewPainter(cmd.OutOrStdout()).Width
-	if terminal == 0 && c.Piped > 0 {
-		c.Columns, c.Shorten = t.Header[:c.Piped], nil
-	}
-	width := max(terminal, 80)
+	c, width := t.Compact, max(term.NewPainter(cmd.OutOrStdout()).Width, 80)
 	var rows [][]string
 	for _, row := range append([][]string{t.Header}, t.rows...) {
 		var cells []string

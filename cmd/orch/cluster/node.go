@@ -53,7 +53,7 @@ error. -o wide adds labels, runtimes, resources, addresses and versions.`,
 			"CPUS", "MEMORY", "ADDRESS", "ID", "VERSION",
 		}}
 		t.Compact = &cli.Compact{
-			Columns: []string{"NAME", "ROLE", "STATUS", "AVAILABILITY", "FOR"}, Notes: []string{"WHY"}, Piped: 8,
+			Columns: []string{"NAME", "ROLE", "STATUS", "AVAILABILITY", "FOR"}, Notes: []string{"WHY"},
 		}
 		slices.SortFunc(all, func(a, b *api.Node) int { return cli.CompareIDs(a.Name, b.Name) })
 		for _, n := range all {

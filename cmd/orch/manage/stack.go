@@ -72,7 +72,7 @@ table, and adds the hash of the playbook's files.`,
 		}}
 		t.Compact = &cli.Compact{
 			Columns: t.Header[:6], Shorten: []string{"CAUSE", "BY", "PARAMS"},
-			Notes: []string{"SOURCE", "REASON"}, NotePrefix: "Release ", Piped: 7,
+			Notes: []string{"SOURCE", "REASON"}, NotePrefix: "Release ",
 		}
 		for _, r := range all {
 			t.Add(strconv.FormatUint(r.Number, 10), render.ReleaseState(r), r.Cause, r.By, cli.Ago(r.CreatedAt),
