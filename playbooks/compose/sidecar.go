@@ -35,9 +35,13 @@ func (im *importer) sidecars() {
 			}
 		}
 		c.with("start", text("after")) // as its network is that of the service
+		runs := s.runs()
+		if runs != nil && im.holdsBack(s, below(s.path, "profiles"), "this sidecar also runs if its profile is off") {
+			runs = nil
+		}
 		for _, name := range taskArgs {
 			if l := s.lists[name]; len(l) > 0 {
-				of.args[name] = merged(im, of.args[name], l, s.runs())
+				of.args[name] = merged(im, of.args[name], l, runs)
 			}
 		}
 		if s.runs() == nil { // otherwise it may never run
@@ -45,7 +49,7 @@ func (im *importer) sidecars() {
 		}
 		im.sidecarLosses(s, of)
 		of.args["sidecars"] = merged(im, of.args["sidecars"],
-			list{{value: c, comments: s.comments, at: im.place(s.path)}}, s.runs())
+			list{{value: c, comments: s.comments, at: im.place(s.path)}}, runs)
 	}
 }
 
