@@ -170,7 +170,8 @@ func (c *cluster) advice(id, text string) (lines []string) {
 func (c *cluster) goodVersion(stack string) string {
 	kept := slices.DeleteFunc(slices.Clone(c.playbooks[stack]), func(f string) bool {
 		return strings.Contains(f, "=") && !strings.HasPrefix(f, "copies=") && !strings.HasPrefix(f, "volume=") ||
-			slices.Contains([]string{"key", "canary", "needs-shop", "large", "near", "ssd", "--no-start", "renamed"}, f)
+			strings.HasPrefix(f, "--") ||
+			slices.Contains([]string{"key", "canary", "needs-shop", "large", "near", "ssd", "renamed"}, f)
 	})
 	return "deploy " + stack + " " + strings.Join(kept, " ")
 }

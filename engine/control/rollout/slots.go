@@ -193,12 +193,31 @@ func (s *step) drop(op *api.Op) {
 	s.end(op, true)
 }
 
+// inOrder returns the slots in the order in which the strategy gets them. The default strategy has to repair broken
+// slots first if it stops tasks first, as no healthy task can be spared until then. Others may rely on the numbers.
+func (s *step) inOrder() []*api.Slot {
+	if !IsPlain(s.r.Policy) || s.r.Policy.GetOrder() != api.OrderStopFirst {
+		return s.slots
+	}
+	isStuck := func(t *api.Task) bool { return state.Wanted(t) && (t.Failures > 0 || t.NodeId == "") }
+	var broken, others []*api.Slot
+	for _, slot := range s.slots {
+		tasks := s.view.TasksIn(slot.Id)
+		if slices.ContainsFunc(tasks, isStuck) && !slices.ContainsFunc(tasks, ready) && !s.view.IsExcess(s.svc, tasks) {
+			broken = append(broken, slot)
+		} else {
+			others = append(others, slot)
+		}
+	}
+	return append(broken, others...)
+}
+
 // pin records in the journal what a strategy knows of the slots until it ends.
 func (s *step) pin(op *api.Op) {
 	op.Replicas = int32(len(s.slots))
 	op.Places = map[string]string{}
 	seen := map[string]bool{}
-	for _, slot := range s.slots {
+	for _, slot := range s.inOrder() {
 		op.Slots = append(op.Slots, slot.Id)
 		node := ""
 		for _, t := range s.view.TasksIn(slot.Id) {
