@@ -101,3 +101,11 @@ func Inside(path, outer string) bool { return strings.HasPrefix(path, outer+"/")
 
 // Overlap reports whether two clean paths are the same, or one is below the other.
 func Overlap(a, b string) bool { return a == b || Inside(a, b) || Inside(b, a) }
+
+// Shown returns a text with its placeholders spelled out for people, as in "data-{slot}".
+func Shown(text string) string {
+	return api.TaskNames{
+		Slot: "{slot}", Node: "{node}", ID: "{id}", Service: "{service}", Stack: "{stack}",
+		Label: func(name string) string { return "{" + name + "}" },
+	}.Fill(text)
+}

@@ -38,6 +38,7 @@ type detachment struct {
 	instead     *api.Mount // what is at the target after the release, or nil
 	movedTo     string     // another target that has the data after the release, or ""
 	isRemoved   bool       // the service is
+	isUnpinned  bool       // the source stays, but tasks may run on other nodes
 	startsEmpty bool
 }
 
@@ -68,6 +69,9 @@ func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 	for _, svc := range added {
 		add(c.returned(svc))
 	}
+	for _, svc := range c.next.Services {
+		all = append(all, c.covered(svc)...)
+	}
 	return all
 }
 
@@ -77,7 +81,7 @@ func EmptyStarts(all []*api.DetachedData) []*api.DetachedData {
 }
 
 // successor returns the service that takes over a mount, or nil. If the release drops the mount's service, it may have
-// renamed it to one of those that it adds: preferably one with the same source, otherwise one with the same target.
+// renamed it to one of those that it adds: preferably one with the same source, otherwise one with a similar target.
 func (c *mountCheck) successor(svc *api.ServiceSpec, m *api.Mount, added []*api.ServiceSpec) *api.ServiceSpec {
 	best, highest := spec.Find(c.next.Services, svc.Name), 0
 	if best != nil {
@@ -87,9 +91,13 @@ func (c *mountCheck) successor(svc *api.ServiceSpec, m *api.Mount, added []*api.
 		for _, o := range other.Task.GetMounts() {
 			rank := 0
 			if c.isSameSource(svc, m, other, o) {
-				rank += 2
+				rank += 3
 			}
-			if path.Clean(o.Target) == path.Clean(m.Target) && o.ReadOnly == m.ReadOnly {
+			switch at, target := path.Clean(o.Target), path.Clean(m.Target); {
+			case o.ReadOnly != m.ReadOnly:
+			case at == target:
+				rank += 2
+			case spec.Overlap(at, target):
 				rank++
 			}
 			if rank > highest {
@@ -104,7 +112,7 @@ func (c *mountCheck) successor(svc *api.ServiceSpec, m *api.Mount, added []*api.
 func (c *mountCheck) changed(svc, next *api.ServiceSpec, m *api.Mount) detachment {
 	x := detachment{service: next, target: path.Clean(m.Target), source: m.Source}
 	if x.instead = mountAt(next.Task, x.target); x.instead != nil && c.isSameSource(svc, m, next, x.instead) {
-		return x
+		return c.unpinned(x, svc, m)
 	}
 	remaining := c.keysOf(next)
 	for _, key := range c.keysToCompare(svc, m, x.instead) {

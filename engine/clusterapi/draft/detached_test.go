@@ -37,7 +37,7 @@ func TestDetached(t *testing.T) {
 		"named after its service": {runs: "db SERVICE", next: "pg SERVICE", want: "! pg gets the empty"},
 		"empty volume":            {runs: "db data", next: "db new", empty: true},
 		"silent node":             {runs: "db data", next: "db new", silent: true, want: "! db"},
-		"per slot":                {runs: "db d", next: "db d-SLOT", want: "! db gets the empty"},
+		"per slot":                {runs: "db d", next: "db d-SLOT", want: `! db gets the empty volume "d-{slot}"`},
 		"the slot's name":         {runs: "db d-1", next: "db d-SLOT x2"},
 		"the node's name":         {runs: "db d-a @a", next: "db d-NODE @a"},
 		"only the first slot":     {runs: "db d-SLOT x2", next: "db d-1", want: "= db"},
@@ -54,6 +54,18 @@ func TestDetached(t *testing.T) {
 		"its name in Docker":      {runs: "db data", next: "db ext:orch_app_data"},
 		"its folder as a device": {runs: "db /srv", next: "db data",
 			edit: func(s *api.StackSpec) { s.Volumes[0].Options = map[string]string{"device": "/srv", "o": "bind"} }},
+		"unpinned": {runs: "db data", next: "db data", want: `! db gets volume "data" at /0, which no longer ties`,
+			edit: func(s *api.StackSpec) { s.Volumes[0].Unpinned = true }},
+		"on NFS": {runs: "db data", next: "db data", want: "! db",
+			edit: func(s *api.StackSpec) { s.Volumes[0].Options = map[string]string{"type": "nfs", "device": ":/x"} }},
+		"unpinned on its node": {runs: "db data @a", next: "db data @a",
+			edit: func(s *api.StackSpec) { s.Volumes[0].Unpinned = true }},
+		"an unpinned folder": {runs: "db /srv", next: "db /srv", filled: "a", want: "! db",
+			edit: func(s *api.StackSpec) { s.Services[0].Task.Mounts[0].Unpinned = true }},
+		"a folder on every node": {runs: "db /srv", next: "db /srv", filled: "ab",
+			edit: func(s *api.StackSpec) { s.Services[0].Task.Mounts[0].Unpinned = true }},
+		"all renamed, further in": {runs: "db data", next: "pg new", want: "! pg",
+			edit: func(s *api.StackSpec) { s.Services[0].Task.Mounts[0].Target = "/0/pg" }},
 		"another target": {runs: "db data @a", next: "db @a data", want: "! db no longer has a mount at /0"},
 		"the program follows": {runs: "db data @a", next: "db @a data", want: "= db",
 			edit: func(s *api.StackSpec) { s.Services[0].Task.Env = map[string]string{"PGDATA": "/1/pg"} }},
@@ -102,6 +114,34 @@ func TestDetached(t *testing.T) {
 			require.Equal(t, c.want[0] == '!', got[0].StartsEmpty)
 		})
 	}
+}
+
+func TestAMountOverAnImagesVolumeStartsEmpty(t *testing.T) {
+	w := clusterOf(t, app("db data"))
+	task := w.State.View().TasksOf("app/db")[0]
+	status := proto.CloneOf(task.Status)
+	status.ImageVolumes = []string{"/1"}
+	reports := &api.Reports{Reports: []*api.ReportStatus{{NodeId: task.NodeId, Statuses: []*api.TaskStatus{status}}}}
+	_, err := w.Propose(&api.Command{Kind: &api.Command_Reports{Reports: reports}})
+	succeed(t, err)
+	detached := func(next string) []*api.DetachedData {
+		d := &Draft{Release: &api.Release{Stack: "app", Spec: app(next)}}
+		succeed(t, d.resolveVolumes(w.State.View()))
+		return EmptyStarts(d.Detached(w.State.View(), func(*api.Volume) *api.HostVolume { return nil }))
+	}
+	require.Empty(t, detached("db data x2"))
+	got := detached("db data pg")
+	require.Len(t, got, 1)
+	require.Contains(t, got[0].Advice, "`orch cp app/db.1:/1 FOLDER`")
+}
+
+func TestChangedOptionsOfAnExistingVolumeGetAWarning(t *testing.T) {
+	w := clusterOf(t, app("db data"))
+	d := &Draft{Release: &api.Release{Stack: "app", Spec: app("db data")}}
+	d.Release.Spec.Volumes[0].Options = map[string]string{"device": "/srv", "o": "bind"}
+	succeed(t, d.checkData(w.State.View()))
+	require.Len(t, d.Warnings, 1)
+	require.Contains(t, d.Warnings[0], "keeps its driver and options")
 }
 
 func TestARenameIsAdvisedWhereItKeepsTheData(t *testing.T) {

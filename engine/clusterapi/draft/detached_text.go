@@ -26,12 +26,16 @@ func (c *mountCheck) describe(x detachment) *api.DetachedData {
 			one.Size, size = h.Size, bytesize.Format(*h.Size)+" "
 		}
 		out.Copies = append(out.Copies, one)
-		copies = append(copies, fmt.Sprintf("%s (%son %s)", described(row), size, one.Node))
+		name := describedName(c.view.VolumeNames(c.next.Name).Present(row.Name()))
+		copies = append(copies, fmt.Sprintf("%s (%son %s)", name, size, one.Node))
 	}
 	change := "no longer has a mount at " + x.target
 	switch {
 	case x.isRemoved:
 		change = "is removed"
+	case x.isUnpinned:
+		change = fmt.Sprintf("gets %s at %s, which no longer ties it to a node and may be empty on others",
+			describedName(out.Replacement), x.target)
 	case x.instead == nil:
 	case x.instead.Type == api.MountTmpfs:
 		change = "gets an empty tmpfs at " + x.target
@@ -63,6 +67,9 @@ func (c *mountCheck) advice(x detachment) string {
 	row := x.rows[0]
 	export := fmt.Sprintf("`orch volume export %s FILE --node %s`", row.Id, c.ledger.NodeName(row))
 	switch {
+	case x.isUnpinned:
+		return "Unless every node sees the same files there, save them with " + export +
+			", unpack that on shared storage, and mount it under a new name."
 	case x.movedTo != "":
 		return fmt.Sprintf("Make sure that its program looks for the data at %s, or keep the path.", x.movedTo)
 	case x.instead == nil || x.instead.Type == api.MountTmpfs:
@@ -103,7 +110,8 @@ func (c *mountCheck) waysToRename(x detachment) (ways []string) {
 // dumpAdvice says how a new volume gets the data from a dump before its service starts, if the old one has dumps.
 func (c *mountCheck) dumpAdvice(x detachment) string {
 	row := x.rows[0]
-	if x.movedTo != "" || spec.DeclaredVolume(c.old, row.Name()).GetBackup().GetConsistency() != api.ConsistencyDump {
+	if x.movedTo != "" || x.isUnpinned ||
+		spec.DeclaredVolume(c.old, row.Name()).GetBackup().GetConsistency() != api.ConsistencyDump {
 		return ""
 	}
 	for _, m := range x.service.Task.GetMounts() {

@@ -57,18 +57,12 @@ func (s *step) whyNotBeside() string {
 		if spec.Exclusive(&api.TaskSpec{Mounts: task.Mounts}) == "" { // a device
 			ways = ""
 		}
-		return fmt.Sprintf("no task may run beside another, since %s: %s", shownNames.Fill(why), ways+otherwise)
+		return fmt.Sprintf("no task may run beside another, since %s: %s", spec.Shown(why), ways+otherwise)
 	case hasData && !s.supportsTwins():
 		return "extra tasks can't use the service's data until all nodes are upgraded: run `orch upgrade`, or " +
 			otherwise
 	}
 	return ""
-}
-
-// shownNames spells out placeholders, which a strategy can't pass on in a reason.
-var shownNames = api.TaskNames{
-	Slot: "{slot}", Node: "{node}", ID: "{id}", Service: "{service}", Stack: "{stack}",
-	Label: func(name string) string { return "{" + name + "}" },
 }
 
 // byFitness returns the slots in the order in which they get twins: first those that have yet to be updated, and among

@@ -116,7 +116,7 @@ func (g *Groups) choices(name string) string {
 
 // Described returns the name of a volume, or the path of a folder, for people.
 func Described(name string) string {
-	if strings.HasPrefix(name, "/") {
+	if name = spec.Shown(name); strings.HasPrefix(name, "/") {
 		return "folder " + name
 	}
 	return fmt.Sprintf("volume %q", name)
@@ -127,10 +127,10 @@ func MergeAdvice(row *api.Volume) string {
 	adopt := fmt.Sprintf("`orch volume adopt %s --node %s --only` gives the copy on %[2]s to all tasks", row.Id,
 		row.NodeName)
 	if row.Kind != api.VolumeManaged {
-		return fmt.Sprintf("%s; to keep the files of the others, first get them with `orch volume export %s "+
-			"--node NODE`, and add them to that copy", adopt, row.Id)
+		return fmt.Sprintf("to keep all files, first get the other copies with `orch volume export %s --node NODE`, "+
+			"and add them to the one on %s; then %s", row.Id, row.NodeName, adopt)
 	}
-	return fmt.Sprintf("%s, and puts the others into the trash; to keep their files, first unpack each copy into one "+
-		"folder as root with `orch volume export %s --node NODE | tar -x -C FOLDER`, and run "+
-		"`tar -C FOLDER -c . | orch volume import %[2]s --node %s --yes`", adopt, row.Id, row.NodeName)
+	return fmt.Sprintf("to keep all files, first unpack each copy into one folder as root with `orch volume export %s "+
+		"--node NODE | tar -x -C FOLDER`, and run `tar -C FOLDER -c . | orch volume import %[1]s --node %s --yes`; "+
+		"then %s, and puts the others into the trash", row.Id, row.NodeName, adopt)
 }

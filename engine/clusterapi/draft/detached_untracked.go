@@ -1,0 +1,73 @@
+package draft
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/internal/shellwords"
+)
+
+// The ways to lose data in which one side has no rows to compare.
+
+// unpinned completes x if a mount keeps its source but no longer ties its tasks to the data, so that they may start on
+// a node without it.
+func (c *mountCheck) unpinned(x detachment, svc *api.ServiceSpec, m *api.Mount) detachment {
+	if !pins(c.old, svc, m) || pins(c.next, x.service, x.instead) || x.service.Mode == api.ModeGlobal {
+		return x
+	}
+	for _, key := range c.keysToCompare(svc, m, x.instead) {
+		isEmpty := func(row *api.Volume) bool { return !c.mayHaveData(row) }
+		rows := slices.DeleteFunc(slices.Clone(c.rowsAt(c.old, svc, m, key)), isEmpty)
+		lacksData := func(n *api.Node) bool {
+			return !slices.ContainsFunc(rows, func(row *api.Volume) bool { return row.NodeId == n.Id })
+		}
+		if slices.ContainsFunc(c.nodesOf(x.service, x.instead, key), lacksData) &&
+			!c.isFilled(x.service, x.instead, key) {
+			x.rows, x.isUnpinned, x.startsEmpty = append(x.rows, rows...), true, true
+		}
+	}
+	return x
+}
+
+// pins reports whether a mount would tie a task that writes to it to a node.
+func pins(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) bool {
+	task := &api.TaskSpec{Mounts: []*api.Mount{{Type: m.Type, Source: m.Source, Unpinned: m.Unpinned}}}
+	return len(spec.DataOf(stack, spec.FoldersOf(nil), svc.Name, task)) > 0
+}
+
+// covered returns the VOLUMEs of a service's image that the release gives a writable mount. Every update deletes what
+// they hold, but this is the one by which an operator means to keep it.
+func (c *mountCheck) covered(svc *api.ServiceSpec) (all []*api.DetachedData) {
+	old := spec.Find(c.old.GetServices(), svc.Name)
+	if old == nil || c.isRollback || svc.Mode == api.ModeJob {
+		return nil
+	}
+	for _, m := range svc.Task.GetMounts() {
+		hadTarget := func(o *api.Mount) bool { return o.Target == m.Target }
+		if m.ReadOnly || m.Type == api.MountTmpfs || slices.ContainsFunc(old.Task.GetMounts(), hadTarget) {
+			continue
+		}
+		for t := range c.view.EachTaskOf(spec.ServiceID(c.next.Name, svc.Name)) {
+			if target := path.Clean(m.Target); state.Live(t) && slices.Contains(t.Status.GetImageVolumes(), target) {
+				all = append(all, c.describeCovered(svc, m, t))
+				break
+			}
+		}
+	}
+	return all
+}
+
+func (c *mountCheck) describeCovered(svc *api.ServiceSpec, m *api.Mount, t *api.Task) *api.DetachedData {
+	target, source := path.Clean(m.Target), c.names.Declared(m.Source)
+	return &api.DetachedData{
+		Service: svc.Name, Path: target, Replacement: source, StartsEmpty: true, Origin: m.Origin,
+		Text: fmt.Sprintf("%s gets %s at %s; what it has there now is in its container, and is deleted with the task",
+			svc.Name, describedName(source), target),
+		Advice: fmt.Sprintf("To keep that, first save it with the database's own tools or `orch cp %s FOLDER`, and "+
+			"put it back after you deploy.", shellwords.Quote(t.SlotId+":"+target)),
+	}
+}
