@@ -130,8 +130,8 @@ var (
 	quoted    = regexp.MustCompile("`(orch [^`]+)`|for an operator: (orch [a-z/ -]+)")
 	onlyReads = regexp.MustCompile(`^orch (explain|status|ps|doctor|\w+ (ls|watch|inspect|scaling|releases))\b`)
 	// unsimulated matches the commands that need a real host or a file.
-	unsimulated = regexp.MustCompile(
-		`^orch (bootstrap|upgrade|join|run|deploy|plan|logs|events|cluster|route check|volume (im|ex)port)\b`)
+	unsimulated = regexp.MustCompile(`^orch (bootstrap|upgrade|join|run|deploy|plan|logs|events|cluster|route check|` +
+		`backup target add|volume (im|ex)port)\b`)
 	// needsRelease matches the problems that are in a playbook.
 	needsRelease = regexp.MustCompile(
 		crash + "|deploy the version that should run|or remove the dependency|(in its|the changed) playbook")
@@ -146,6 +146,9 @@ func (c *cluster) advice(id, text string) (lines []string) {
 				lines = append(lines, line)
 			}
 		}
+	}
+	if strings.Contains(text, "`orch backup target add off URL`") {
+		lines = append(lines, "add-target")
 	}
 	for _, m := range downNode.FindAllStringSubmatch(text, -1) {
 		lines = append(lines, "up "+m[1])

@@ -109,6 +109,8 @@ func (c *cluster) happen(event, arg string) bool {
 		c.oracle.Destroy(arg, "")
 	case "target":
 		c.TargetFault("off", strings.TrimPrefix(arg, "works"))
+	case "add-target":
+		c.check(c.AddTarget("off", 0))
 	case "checkup":
 		c.checkServices()
 	default:
