@@ -59,7 +59,7 @@ func (t *trial) withoutData(h *place.Home) *api.NextStart {
 func (t *trial) advise(r schedule.Request) (node, advice string) {
 	if h := t.homes[r.Task.Id]; h.IsFixed() {
 		move := operation.MoveRequest{Volume: h.Row.Id, From: h.Node}
-		if _, err := operation.Move(t.view, move, t.now); err == nil {
+		if m, err := operation.Move(t.view, move, t.now); err == nil && t.fitsOn(r, m.Operation.GetTarget()) {
 			node = t.view.Node(h.Node).GetName()
 			return node, "run `orch volume move " + shellwords.Quote(h.Row.Id) + " --node " + node +
 				"` to move the volume away from " + node
@@ -77,6 +77,13 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 			" or lower the resources in its playbook"
 	}
 	return "", "repair or add a node that can run it (see `orch node ls`), or change what it needs in its playbook"
+}
+
+// fitsOn reports whether a request fits a node, regardless of where its data is. A move only checks that for the tasks
+// that use the volume, not for those that have to run near them.
+func (t *trial) fitsOn(r schedule.Request, node string) bool {
+	r.Pin, r.Loose, r.Fallback = node, false, ""
+	return t.try(t.view, r).Node != ""
 }
 
 // shortestRepair returns the node whose repair has the fewest steps, and those steps or nil.
