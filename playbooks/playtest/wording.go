@@ -15,6 +15,7 @@ var rewordings = []struct {
 	released string
 }{
 	{"interrupted", regexp.MustCompile(`interrupted by the rollback`), "the rollout is rolled back"},
+	{"for the rollback", regexp.MustCompile(`(the rollback failed too: .*?); reason for the rollback: .*`), "$1"},
 	{"was rolled", regexp.MustCompile(`(release \d+) was rolled back`), "$1 is rolled back"},
 	{"restarting", regexp.MustCompile(`restarting (in a moment|after \d+ failures)`), "restarts $1"},
 	{"making", regexp.MustCompile(`making (room for the next version)`), "makes $1"},

@@ -135,7 +135,8 @@ var (
 	// needsRelease matches the problems that are in a playbook.
 	needsRelease = regexp.MustCompile(
 		crash + "|deploy the version that should run|or remove the dependency|(in its|the changed) playbook")
-	downNode = regexp.MustCompile(`node (n\d)(?:: it has been down|: Docker can't be used| back)`)
+	blamesPlacement = regexp.MustCompile(`node\.labels|what it needs in its playbook|\bnear\b`)
+	downNode        = regexp.MustCompile(`node (n\d)(?:: it has been down|: Docker can't be used| back)`)
 )
 
 // advice returns the lines of a script that do what a text advises for a service.
@@ -160,21 +161,25 @@ func (c *cluster) advice(id, text string) (lines []string) {
 	}
 	for _, stack := range relatedStacks(c.State.View().Service(id)) {
 		if strings.Contains(text, "--force deploys it anyway") {
-			lines = append(lines, c.goodVersion(stack)+" --force")
+			lines = append(lines, c.goodVersion(stack, text)+" --force")
 		} else if needsRelease.MatchString(text) {
-			lines = append(lines, c.goodVersion(stack))
+			lines = append(lines, c.goodVersion(stack, text))
 		}
 	}
 	slices.Sort(lines)
 	return slices.Compact(lines)
 }
 
-// goodVersion returns the line that deploys a stack with a working image, and nothing that may keep it from starting.
-func (c *cluster) goodVersion(stack string) string {
+// goodVersion returns the line that deploys a stack with a working image, and nothing that others may have by now. It
+// only changes the placement if a text blames that.
+func (c *cluster) goodVersion(stack, text string) string {
+	dropped := []string{"key", "canary", "needs-shop", "large", "renamed"}
+	if blamesPlacement.MatchString(text) {
+		dropped = append(dropped, "near", "ssd")
+	}
 	kept := slices.DeleteFunc(slices.Clone(c.playbooks[stack]), func(f string) bool {
 		return strings.Contains(f, "=") && !strings.HasPrefix(f, "copies=") && !strings.HasPrefix(f, "volume=") ||
-			strings.HasPrefix(f, "--") ||
-			slices.Contains([]string{"key", "canary", "needs-shop", "large", "near", "ssd", "renamed"}, f)
+			strings.HasPrefix(f, "--") || slices.Contains(dropped, f)
 	})
 	return "deploy " + stack + " " + strings.Join(kept, " ")
 }

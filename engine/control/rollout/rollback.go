@@ -19,7 +19,7 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 	policy := s.rollbackPolicy()
 	done := journal[rollbackStart(journal):]
 	if len(done) == 0 {
-		return &api.Op{Kind: api.OpBegin, Text: beginsRollback, ReasonPhrase: phrase.ReasonOf(s.r), Engine: true}
+		return &api.Op{Kind: api.OpBegin, Text: beginsRollback, ReasonPhrase: s.rollbackCause(), Engine: true}
 	}
 	remaining := s.remaining()
 	switch last := done[len(done)-1]; {
@@ -48,6 +48,10 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 	}
 	return &api.Op{Kind: api.OpReplace, Slots: ids(batch), Order: policy.Order, Engine: true}
 }
+
+// rollbackCause returns why the rollback began, or nil. It outlasts the rollback's own failures, because the operator
+// has to remove this cause before deploying again.
+func (s *step) rollbackCause() *api.Phrase { return phrase.RollbackCause(phrase.ReasonOf(s.r)) }
 
 // rollbackPolicy returns the rollback policy of the target, as it applies now.
 func (s *step) rollbackPolicy() *api.RolloutPolicy {
@@ -103,7 +107,7 @@ func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op
 		op.MaxFailed = int32(len(op.Slots) / 2) // see tolerance
 		return op
 	}
-	return &api.Op{Kind: api.OpSucceed, ReasonPhrase: phrase.ReasonOf(s.r), Engine: true}
+	return &api.Op{Kind: api.OpSucceed, ReasonPhrase: s.rollbackCause(), Engine: true}
 }
 
 // tolerance returns how many more slots may fail in an operator's rollback: half of those that it has replaced. One

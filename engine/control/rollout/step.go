@@ -292,7 +292,11 @@ func (s *step) begin(op *api.Op) {
 		return
 	}
 	switch op.Kind {
-	case api.OpBegin, api.OpRun, api.OpCheck, api.OpSnapshot:
+	case api.OpRun, api.OpCheck, api.OpSnapshot:
+	case api.OpBegin:
+		if cause := s.rollbackCause(); !phrase.Same(cause, phrase.ReasonOf(s.r)) { // a failed rollback was resumed
+			s.out.ReasonPhrase = cause
+		}
 	case api.OpReplace:
 		s.replace(op)
 	case api.OpSurge:
@@ -355,15 +359,16 @@ func (s *step) fail(op *api.Op) {
 	switch {
 	case s.r.Phase == api.PhaseRollback && s.hasFallback():
 		why := phrase.OldVersionFailed(phrase.ReasonOf(op))
-		s.out.Keep, s.out.ReasonPhrase = true, phrase.ServiceKept(s.svc.Name, why, phrase.ReasonOf(s.r))
+		s.out.Keep, s.out.ReasonPhrase = true, phrase.ServiceKept(s.svc.Name, why, s.rollbackCause())
 	case s.r.Phase == api.PhaseRollback, s.r.Kept:
 		s.out.Outcome = api.OutcomePaused
 		if op.Policy == api.OnFailureRollback { // it can't be rolled back any further
 			s.out.Outcome = api.OutcomeFailed
 		}
 		// The old version may be failing on the new data.
-		s.out.ReasonPhrase = volumesnapshot.Explain(s.view, s.view.Release(s.svc.Stack, s.r.Release),
+		failure := volumesnapshot.Explain(s.view, s.view.Release(s.svc.Stack, s.r.Release),
 			phrase.RollbackFailed(phrase.ReasonOf(op)))
+		s.out.ReasonPhrase = phrase.WithRollbackCause(failure, s.rollbackCause())
 	case op.Policy == api.OnFailureContinue || s.r.From == nil:
 		s.out.Outcome = api.OutcomeFailed
 	case op.Policy == api.OnFailureRollback && s.r.FromVersion != s.r.ToVersion:

@@ -13,6 +13,8 @@ var (
 	NeededByKept     = with1[string]("needed_by_kept", "%s depends on it")
 	ServiceKept      = with3[string, *api.Phrase, *api.Phrase]("service_kept",
 		"%[3]s; %[1]s stays on the new version, because %[2]s")
+
+	withRollbackCause = with2[*api.Phrase, *api.Phrase]("with_rollback_cause", "%s; reason for the rollback: %s")
 )
 
 // IsAboutDependency reports whether a task with this reason waits for another service.
@@ -27,4 +29,20 @@ func SplitKept(p *api.Phrase) (why, cause *api.Phrase) {
 		return p, p
 	}
 	return p.Parts[0], p.Parts[1]
+}
+
+// WithRollbackCause adds to the failure of a rollback why that rollback began, unless cause is nil.
+func WithRollbackCause(failure, cause *api.Phrase) *api.Phrase {
+	if cause == nil {
+		return failure
+	}
+	return withRollbackCause(failure, cause)
+}
+
+// RollbackCause returns why a rollout with this reason is being rolled back, without any failure of the rollback.
+func RollbackCause(p *api.Phrase) *api.Phrase {
+	if p.GetCode() == withRollbackCause(nil, nil).Code && len(p.Parts) == 2 {
+		return p.Parts[1]
+	}
+	return p
 }

@@ -80,7 +80,7 @@ def test_a_rollback_fails_too(t):
     t.eq(s.outcome("web"), "rolled_back")  # start-first: the old task never stopped
     s = t.simulate("shop.star", crash = ["db@new", "db@old"])
     t.eq(s.outcome("db"), "paused")
-    t.contains(s.reason("db"), "the rollback failed too")
+    t.eq(s.reason("db"), "the rollback failed too: db.1 failed: exited with code 1")
 
 def test_nodes_have_labels(t):
     s = t.simulate("shop.star", params = {"zone": "a"}, nodes = {"big": {"zone": "a"}, "small": {"zone": "b"}})
