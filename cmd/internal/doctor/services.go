@@ -64,9 +64,8 @@ func (p *clusterStatus) examineService(s *api.StackStatus, svc *api.ServiceStatu
 		} else if isKnown && s.Outcome == "" && isOnlyStarting(svc, tasks) {
 			f.Severity = Transient
 		}
-		if state.Halted(svc.Rollout) { // its reason is from when it halted, and may be over
-			f.Advice += "; once the cause is gone, `orch rollout resume " + id + "` continues its rollout"
-			f.See = Subject{}
+		if step := nextAttempt(s, svc, hasFailed); step != "" { // its reason is from when it ended, and may be over
+			f.Advice, f.See = f.Advice+"; once the cause is gone, "+step, Subject{}
 		}
 		add(f.causedBy(p.outageCause(svc, tasks)))
 	}
@@ -92,6 +91,21 @@ func (p *clusterStatus) examineService(s *api.StackStatus, svc *api.ServiceStatu
 		}
 		add(service.finding(CodeServiceWarning, warning, advice).withLink(service).criticalIf(isFailing))
 	}
+}
+
+// nextAttempt says how to continue a service's rollout that won't do so by itself. It returns "" if there is none, or
+// if the finding about the stack's release has that advice.
+func nextAttempt(s *api.StackStatus, svc *api.ServiceStatus, hasFailed bool) string {
+	id := spec.ServiceID(s.Stack, svc.Name)
+	switch {
+	case state.Halted(svc.Rollout):
+		return "`orch rollout resume " + id + "` continues its rollout"
+	case hasFailed || svc.Rollout.GetOutcome() != api.OutcomeFailed || svc.Rollout.Release != s.Release:
+		return ""
+	case s.Phase == api.PhaseRollback:
+		return "deploy the version that should run"
+	}
+	return "`orch rollout retry " + id + "` starts its rollout again"
 }
 
 // isOnlyStarting reports whether a service has no ready task only because its tasks are still starting.
