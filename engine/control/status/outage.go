@@ -8,8 +8,12 @@ import (
 	"orch/engine/api"
 )
 
-// jobWaitNotice is how long a run of a job may wait for its first task before that is a problem.
-const jobWaitNotice = time.Minute
+const (
+	// jobWaitNotice is how long a run of a job may wait for its first task before that is a problem.
+	jobWaitNotice = time.Minute
+	// startNotice is the same for a task that a release adds to a service that has other ready tasks.
+	startNotice = 10 * time.Minute
+)
 
 // Outage returns why a service of a stack doesn't do what is declared, or "" if it does. It needs only the status, so
 // that clients can call it with the response of an older engine.
@@ -33,11 +37,16 @@ func Outage(stack *api.StackStatus, s *api.ServiceStatus, now time.Time) string 
 		return "it has no ready task: " + s.Reason
 	case s.Failed:
 		return s.Reason
-	case s.Ready < s.Want && (s.State == api.ServiceDegraded || stack.Outcome != ""):
-		// A release in progress may take tasks down within its bounds, and has deadlines of its own.
+	case s.Ready < s.Want && (s.State == api.ServiceDegraded || stack.Outcome != "" || isStalled(s, now)):
+		// A rollout in progress may take tasks down within its bounds, and has deadlines of its own.
 		return fmt.Sprintf("only %d of its %d tasks are ready: %s", s.Ready, s.Want, s.Reason)
 	}
 	return ""
+}
+
+// isStalled reports whether a release has waited long for a task that it adds. No deadline ends that wait.
+func isStalled(s *api.ServiceStatus, now time.Time) bool {
+	return (s.State == api.ServiceStarting || s.State == api.ServiceScaling) && now.Sub(s.Since.AsTime()) >= startNotice
 }
 
 // HasRecovered reports whether a stack runs all that its failed release r declared, as it does when a missing image
