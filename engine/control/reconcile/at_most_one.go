@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -53,6 +54,18 @@ func (s *service) stoppedBy(t *api.Task) (end time.Time, ok bool) {
 		end = end.Add(sidecar.Task.GetStopGrace().AsDuration())
 	}
 	return end.Add(task.GetStopGrace().AsDuration() + stopMargin), true
+}
+
+// awaitsTimeout reports whether a lost node is about to stop the task of an earlier run. A scheduled run is late until
+// then, or it would spend its own timeout waiting, and be stopped halfway.
+func (s *service) awaitsTimeout() bool {
+	return slices.ContainsFunc(s.Tasks, func(t *api.Task) bool {
+		if !s.isIrreplaceable(t) {
+			return false
+		}
+		_, ok := s.stoppedBy(t)
+		return ok
+	})
 }
 
 // awaitsEnd returns the wait for the end of an irreplaceable task.

@@ -26,6 +26,9 @@ func (s *service) due() *api.JobRun {
 	if next.IsZero() || s.now.Before(next) {
 		return nil
 	}
+	if s.awaitsTimeout() {
+		return nil
+	}
 	if s.awaitsRecovery() {
 		s.wakeAt(s.now.Add(recoveryInterval))
 		return nil

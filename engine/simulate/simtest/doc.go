@@ -16,7 +16,7 @@
 //	    node_back_before_its_successors_serve
 //	never two tasks of a job without retries, or of a service with at_most_one:
 //	    job_waits_for_its_node job_waits_on_a_schedule job_waits_before_a_rollout at_most_one TestNeverTwoAtOnce
-//	    job_outlives_its_node
+//	    job_outlives_its_node job_outlives_its_node_on_a_schedule
 //	    at_most_one_held_task_is_lost
 //	replicas don't pile up on one node after a power cut, or because of old failures:
 //	    power_cut power_cut_of_the_leader failures_only_break_ties
