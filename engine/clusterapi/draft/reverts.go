@@ -75,9 +75,12 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 	if last.Outcome == api.OutcomeRolledBack { // its parameters aren't in effect
 		last = current(v, v.Stack(next.Stack))
 	}
-	given, before := params(next), params(last)
+	given, before, inEffect := params(next), params(last), params(last)
+	if r := rolledBack(v, last); r != nil {
+		inEffect = params(r)
+	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if _, is := given[name]; !is {
+		if given[name] == nil && inEffect[name] != nil {
 			note(fmt.Sprintf("--set %s=%s", name, strings.Trim(string(before[name]), `"`)), last)
 		}
 	}
