@@ -89,6 +89,7 @@ func (s *Server) RemoveSecret(
 		return nil, err
 	}
 	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != ""}
+	remove.Force = remove.Force || isPlaybookSecret(v, stack, name) // no task loses anything
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveSecret{RemoveSecret: remove}}); err != nil {
 		return nil, err
 	}

@@ -110,11 +110,20 @@ func secretNote(v state.View, users map[string][]string, s *api.SecretValue) str
 	return ""
 }
 
+// isPlaybookSecret reports whether a stack runs with a secret that isn't external.
+func isPlaybookSecret(v state.View, stack, name string) bool {
+	declared := draft.RunningSecret(v, stack, name)
+	return declared != nil && !declared.External
+}
+
 // removedNote says what a stack gets now that its own value is removed.
 func removedNote(v state.View, stack, name string) string {
 	switch {
 	case stack == "":
 		return ""
+	case isPlaybookSecret(v, stack, name):
+		return fmt.Sprintf("stack %q keeps this value, because its secret %q isn't external; "+
+			"`orch secret rotate %[1]s/%[2]s` replaces it", stack, name)
 	case v.CurrentSecret("", name) == nil:
 		return fmt.Sprintf("the cluster has no secret %q, so stack %q needs a new value before it can be deployed "+
 			"with it", name, stack)

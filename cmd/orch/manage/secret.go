@@ -60,7 +60,9 @@ exist yet.`,
 				}
 				defer printSecretNote(cmd, r.Msg.Note)
 				is := "is created"
-				if replace {
+				if replace && r.Msg.Note != "" { // it says when services get the value
+					is = "has its new value"
+				} else if replace {
 					is = "has its new value; services get it with their next release"
 				}
 				return cli.Report(cmd, nil, "Secret %s %s.", args[0], is)

@@ -48,6 +48,7 @@ the cluster updates them one after the other, even if this command exits;
 				if err != nil {
 					return err
 				}
+				defer noteSkipped(cmd, client, args[0])
 				if dryRun {
 					printRotation(cmd, args[0], plan.Msg)
 					return nil
@@ -63,6 +64,20 @@ the cluster updates them one after the other, even if this command exits;
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which services would be updated")
 	timeoutFlag(cmd, &timeout)
 	return cmd
+}
+
+// noteSkipped names the stacks that a rotation of a cluster's secret leaves on its old value, because they are about to
+// switch to their own.
+func noteSkipped(cmd *cobra.Command, client clients.Cluster, name string) {
+	all, err := client.ListSecrets(cmd.Context(), connect.NewRequest(&api.ListSecretsRequest{}))
+	if err != nil {
+		return // `orch doctor` has the same notes
+	}
+	for _, s := range all.Msg.Secrets {
+		if s.Name == name && s.Stack != "" && s.Note != "" {
+			printSecretNote(cmd, "the rotation skips one stack: "+s.Note)
+		}
+	}
 }
 
 // printRotation prints what a rotation would change.

@@ -37,7 +37,7 @@ func (b *Builder) secrets(v state.View, d *Draft) error {
 		case g != nil:
 			value, err = b.given(d, g, value)
 		}
-		if err != nil {
+		if err = cmp.Or(err, d.checkKeepsOwn(v, sec, value)); err != nil {
 			return err
 		}
 		switch {

@@ -67,7 +67,8 @@ func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.St
 	if len(kept) > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf(
 			"note: the secret files of %s keep the earlier default mode, 0o400. Set mode = 0o444 to make them "+
-				"readable for all users in a task, or mode = 0o400 to keep them private in a new stack, too.",
+				"readable for all users in a task, or mode = 0o400 to keep them private in a new stack, too (Compose: "+
+				"mode: 0444 or 0400).",
 			prose.First(maxNamed, slices.Compact(kept))))
 	}
 }

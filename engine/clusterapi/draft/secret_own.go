@@ -41,6 +41,11 @@ func (d *Draft) settleOwnSecrets(v state.View) {
 		was := spec.Find(running, sec.Name)
 		staysOwn := d.bundle == nil && (sec.Own || was.GetOwn())
 		if sec.Own = sec.External && (staysOwn || v.HasOwnSecret(stack.Name, sec.Name)); !sec.External {
+			if d.bundle != nil && v.HasOwnSecret(stack.Name, sec.Name) {
+				d.Warnings = append(d.Warnings, fmt.Sprintf("note: secret %q isn't external, but has the value that "+
+					"was created for the stack. To make it an ordinary secret of the stack, run `orch secret rm %s`",
+					sec.Name, state.SecretID(stack.Name, sec.Name)))
+			}
 			continue
 		}
 		if note := ownerNote(v, stack, was, sec); note != "" {
@@ -50,6 +55,18 @@ func (d *Draft) settleOwnSecrets(v state.View) {
 			d.Warnings = append(d.Warnings, "note: "+note)
 		}
 	}
+}
+
+// checkKeepsOwn refuses a playbook whose source for a secret would replace the stack's own value. That can't be read
+// back, and a rollback to the external secret would get the replacement.
+func (d *Draft) checkKeepsOwn(v state.View, sec *api.SecretSpec, value *api.SecretValue) error {
+	old := v.CurrentSecret(d.Release.Stack, sec.Name)
+	if d.bundle == nil || d.blind || sec.Source == nil || !old.GetExternal() || value.GetDigest() == old.Digest {
+		return nil
+	}
+	return refusal(Blocked, spec.Problem{Origin: sec.Origin, Text: fmt.Sprintf("secret %q would overwrite the stack's "+
+		"own value: declare it with external = True, or give that value up with `orch secret rm %s --force`",
+		sec.Name, state.SecretID(d.Release.Stack, sec.Name))})
 }
 
 // ownerNote says whose value an external secret gets if that may be unexpected, or returns "". was may be nil.
