@@ -65,6 +65,11 @@ func (d Data) NameFor(names api.TaskNames) string {
 	return names.Fill(d.Name)
 }
 
+// NameInSlot returns the name of the data for the slot with a key. Only placeholders for the node are left in it.
+func (d Data) NameInSlot(key string) string {
+	return api.SettleRenamed(strings.ReplaceAll(d.Name, api.TaskPlaceholder("slot"), key))
+}
+
 // use ranks the mounts of the same data: the highest one counts.
 func (d Data) use() int {
 	switch {

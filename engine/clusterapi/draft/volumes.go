@@ -99,7 +99,7 @@ func (c *dataCheck) stays(svc *api.ServiceSpec) {
 			continue
 		}
 		if !sameNodes || !own && !c.hasSameData(m) {
-			c.reachable(m, rows, old)
+			c.reachable(m, rows)
 		}
 		if near == nil || !own || old.GetPlacement().GetNear() == near.Name {
 			continue
@@ -137,33 +137,6 @@ func (c *dataCheck) rowsOf(m place.Member) (rows []*api.Volume, own bool) {
 		return c.rowsOfGroup(g), false
 	}
 	return others, false
-}
-
-// reachable refuses constraints that none of the nodes of a slot's rows meets.
-func (c *dataCheck) reachable(m place.Member, rows []*api.Volume, old *api.ServiceSpec) {
-	svc := m.Service
-	if slices.ContainsFunc(rows, func(row *api.Volume) bool { // its wait says what to do about a lost one
-		n := c.view.Node(row.NodeId)
-		return n == nil || place.Fault(c.view, row) != nil || spec.Fits(svc, n)
-	}) {
-		return
-	}
-	row, n, to, first := rows[0], c.view.Node(rows[0].NodeId), "NODE", "first"
-	if fit := c.nodesFor(svc); len(fit) > 0 {
-		if len(fit) == 1 {
-			to = fit[0].Name
-		}
-		if old != nil && !slices.ContainsFunc(fit, func(n *api.Node) bool { return spec.Fits(old, n) }) {
-			first = "while its constraints allow both nodes"
-		}
-	}
-	other := "give the volume another name to start on an empty one"
-	if row.Kind == api.VolumeFolder {
-		other = "use bind(pin = False) if the folder is the same on every node (Compose: x-orch-pin: false)"
-	}
-	c.report(false, svc.Origin,
-		"service %q: %s of %s is on node %q, which fails %q: run `orch volume move %s %s` %s, or %s",
-		svc.Name, described(row), c.slotOf(svc, m.Key), n.Name, spec.Fails(svc, n), row.Id, to, first, other)
 }
 
 // nodesFor returns the nodes that meet the constraints of all of some services.

@@ -99,7 +99,16 @@ func TestCheckData(t *testing.T) {
 			refusal: "volume \"data\" of app/db.1 is on node \"a\", which fails \"node.hostname == b\": " +
 				"run `orch volume move app/data b` first"},
 		"a constraint against a folder": {runs: runs(app("db /srv @a")), next: app("db /srv @b"),
-			refusal: "`orch volume move app//srv b` while its constraints allow both nodes, or use bind(pin = False)"},
+			refusal: "deploy constraints that let \"db\" run on both nodes, then run `orch volume move app//srv b`, " +
+				"or use bind(pin = False)"},
+		"a constraint of the service that it replaces": {runs: runs(app("db data @a")), next: app("pg data @b"),
+			refusal: "deploy constraints that let \"db\" run on both nodes, then run `orch volume move app/data b`"},
+		"a constraint against a volume that others keep": {runs: runs(app("x c:shared @a", "y c:shared @a")),
+			next:    app("x c:shared @a", "y c:shared @b"),
+			refusal: `"x" needs it there, so keep the constraints, or give this service a volume with another name`},
+		"a constraint against one of two copies": {runs: runs(app("x c:shared @a", "y c:shared @b")),
+			next:    app("x c:shared @a", "y c:shared @a"),
+			refusal: "deploy constraints that let \"y\" run on both nodes, then merge the copies (to keep all files, "},
 		"a wait that it runs with already": {runs: runs(app("db data @a"), app("pg data @b")),
 			next: app("pg data @b")},
 		"a constraint and a new volume": {runs: spread, next: app("db fresh @b")},

@@ -58,7 +58,7 @@ func newGroups(stack *api.StackSpec) *Groups {
 				continue
 			}
 			for _, m := range MembersOf(svc) {
-				name := nameFor(d, m.Key)
+				name := d.NameInSlot(m.Key)
 				g.users[name] = append(g.users[name], m)
 				g.mounters[name] = appendOnce(g.mounters[name], svc)
 			}
@@ -110,22 +110,27 @@ func MembersOf(svc *api.ServiceSpec) []Member {
 	return all
 }
 
-// nameFor returns the name of a slot's data, in which only placeholders for the node are left.
-func nameFor(d spec.Data, key string) string {
-	return api.SettleRenamed(strings.ReplaceAll(d.Name, api.TaskPlaceholder("slot"), key))
-}
-
 // NameOf returns the name that data has for a slot.
-func (m Member) NameOf(d spec.Data) string { return nameFor(d, m.Key) }
+func (m Member) NameOf(d spec.Data) string { return d.NameInSlot(m.Key) }
 
 // Service returns a service of the stack by its name, or nil.
 func (g *Groups) Service(name string) *api.ServiceSpec { return g.services[name] }
+
+// UsersOf returns the services of the stack that mount a row's volume in a slot that the row lists.
+func (g *Groups) UsersOf(row *api.Volume) (all []*api.ServiceSpec) {
+	for _, slot := range row.Slots {
+		if service, key := splitSlot(slot); g.uses(service, key, row.Name()) {
+			all = appendOnce(all, g.services[service])
+		}
+	}
+	return all
+}
 
 // Data returns the data of a slot, with its key filled in.
 func (g *Groups) Data(m Member) []spec.Data {
 	all := slices.Clone(g.data[m.Service.Name])
 	for i, d := range all {
-		all[i].Name = nameFor(d, m.Key)
+		all[i].Name = d.NameInSlot(m.Key)
 	}
 	return all
 }
@@ -166,7 +171,7 @@ func (g *Groups) Global(name string) []*api.ServiceSpec { return g.global[name] 
 
 // uses reports whether a slot of a service has data of that name, if the slot exists.
 func (g *Groups) uses(service, key, name string) bool {
-	return slices.ContainsFunc(g.data[service], func(d spec.Data) bool { return nameFor(d, key) == name })
+	return slices.ContainsFunc(g.data[service], func(d spec.Data) bool { return d.NameInSlot(key) == name })
 }
 
 func (g *Groups) shared(m Member) (names []string) {

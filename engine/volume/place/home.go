@@ -52,7 +52,7 @@ func (l *Ledger) Home(svc *api.Service, t *api.Task) *Home {
 	id, _ := state.TwinOf(t.SlotId)
 	h := &Home{svc: svc, slot: id, user: t.SlotId, key: strings.TrimPrefix(id, svc.Id+".")}
 	for _, d := range data {
-		d.Name = nameFor(d, h.key)
+		d.Name = d.NameInSlot(h.key)
 		h.needs = append(h.needs, &need{Data: d})
 	}
 	slot := l.view.Slot(id)
@@ -274,7 +274,7 @@ func (l *Ledger) follow(h *Home, groups *Groups, version string) {
 func (l *Ledger) Everywhere(svc *api.Service, t *api.Task, node *api.Node) *Home {
 	h := &Home{Node: node.GetId(), svc: svc, slot: t.SlotId, user: t.SlotId, key: node.GetName()}
 	for _, d := range l.view.DataOf(svc.Id, t.Version) {
-		d.Name = nameFor(d, h.key)
+		d.Name = d.NameInSlot(h.key)
 		h.needs = append(h.needs, &need{Data: d})
 	}
 	if len(h.needs) == 0 || node == nil || !l.recorded {

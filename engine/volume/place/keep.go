@@ -27,7 +27,7 @@ func (l *Ledger) Keep(svc *api.Service) {
 			}
 		}
 		for _, d := range data {
-			if d.Name = nameFor(d, state.SlotNode(slot)); seen[d.Name] {
+			if d.Name = d.NameInSlot(state.SlotNode(slot)); seen[d.Name] {
 				continue
 			}
 			seen[d.Name] = true
