@@ -40,6 +40,7 @@ type detachment struct {
 	isRemoved   bool       // the service is
 	isUnpinned  bool       // the source stays, but tasks may run on other nodes
 	startsEmpty bool
+	emptyKeys   []string // of the slots that start empty, if others don't
 }
 
 // Detached returns the data that services have at their mounts, and no longer have there once the draft is committed.
@@ -68,6 +69,11 @@ func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 	}
 	for _, svc := range added {
 		add(c.returned(svc))
+	}
+	if c.old == nil && len(all) == 0 {
+		for _, x := range c.leftBehind() {
+			add(x)
+		}
 	}
 	for _, svc := range c.next.Services {
 		all = append(all, c.covered(svc)...)
@@ -114,8 +120,8 @@ func (c *mountCheck) changed(svc, next *api.ServiceSpec, m *api.Mount) detachmen
 	if x.instead = mountAt(next.Task, x.target); x.instead != nil && c.isSameSource(svc, m, next, x.instead) {
 		return c.unpinned(x, svc, m)
 	}
-	remaining := c.keysOf(next)
-	for _, key := range c.keysToCompare(svc, m, x.instead) {
+	remaining, keys := c.keysOf(next), c.keysToCompare(svc, m, x.instead)
+	for _, key := range keys {
 		gets := c.rowsAt(c.next, next, x.instead, key)
 		remains := svc.Mode != next.Mode || slices.Contains(remaining, key)
 		isFilled := sync.OnceValue(func() bool { return len(gets) == 0 && c.isFilled(next, x.instead, key) })
@@ -129,8 +135,13 @@ func (c *mountCheck) changed(svc, next *api.ServiceSpec, m *api.Mount) detachmen
 			isReplaced := isFilled() || slices.ContainsFunc(gets, func(o *api.Volume) bool {
 				return c.hasData(o) && (next.Mode != api.ModeGlobal || o.NodeId == row.NodeId)
 			})
-			x.startsEmpty = x.startsEmpty || !isReplaced && (remains || next.Mode == api.ModeGlobal)
+			if !isReplaced && (remains || next.Mode == api.ModeGlobal) && !slices.Contains(x.emptyKeys, key) {
+				x.startsEmpty, x.emptyKeys = true, append(x.emptyKeys, key)
+			}
 		}
+	}
+	if len(x.emptyKeys) == len(keys) || len(remaining) == 1 {
+		x.emptyKeys = nil
 	}
 	for _, o := range next.Task.GetMounts() {
 		if c.isSameSource(svc, m, next, o) {
@@ -190,6 +201,25 @@ func (c *mountCheck) returned(svc *api.ServiceSpec) detachment {
 		}
 	}
 	return x
+}
+
+// leftBehind returns the data of a removed stack that the release doesn't mount, by the service that had it. Whether a
+// new service has taken its place is unknown, so this needs no confirmation.
+func (c *mountCheck) leftBehind() (all []detachment) {
+	for _, row := range c.unmounted(c.next, slices.Clone(c.view.VolumesOf(c.next.Name))) {
+		if row.InTrash() || row.OnRemove == api.OnRemoveDelete || len(row.Slots) == 0 || !c.mayHaveData(row) {
+			continue
+		}
+		_, slot := spec.SplitServiceID(row.Slots[0])
+		name, _, _ := strings.Cut(slot, ".")
+		if i := slices.IndexFunc(all, func(x detachment) bool { return x.service.Name == name }); i >= 0 {
+			all[i].rows = append(all[i].rows, row)
+		} else if spec.Find(c.next.Services, name) == nil {
+			gone := &api.ServiceSpec{Name: name}
+			all = append(all, detachment{service: gone, rows: []*api.Volume{row}, isRemoved: true})
+		}
+	}
+	return all
 }
 
 // mountAt returns what a task has at a clean path, or nil. That may be a part of a folder that it mounts further up.

@@ -82,7 +82,13 @@ func TestDetached(t *testing.T) {
 		"rollback to nothing": {runs: "db data", next: "db old", rollback: true, want: "! db"},
 		"stopped stack":       {runs: "db data", action: api.StackStop, next: "db new", want: "! db"},
 		"removed stack":       {runs: "db data", action: api.StackRemove, next: "db new", want: "! db"},
-		"stack that returns":  {runs: "db data", action: api.StackRemove, next: "db data logs"},
+		"removed stack, all renamed": {runs: "db data", action: api.StackRemove, next: "pg new",
+			want: `= db is removed; its data is kept in volume "data"`},
+		"removed stack, renamed service": {runs: "db data", action: api.StackRemove, next: "pg data"},
+		"one copy for the first slot": {runs: "db d x2 @a", next: "db d-SLOT x2 @a",
+			want: `! db.2 gets the empty volume "d-{slot}"`,
+			edit: func(s *api.StackSpec) { s.Volumes[0].RenamedFrom = "d" }},
+		"stack that returns": {runs: "db data", action: api.StackRemove, next: "db data logs"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			history := []*api.StackSpec{app(c.runs)}
@@ -185,6 +191,19 @@ func TestARenameIsAdvisedWhereItKeepsTheData(t *testing.T) {
 				require.Empty(t, detached(cmp.Or(c.from, app(c.runs).Volumes[0].Name)))
 			}
 		})
+	}
+}
+
+func TestAdviceCoversAllReplicas(t *testing.T) {
+	for _, c := range []struct{ runs, next, want string }{
+		{"db a x2 @a", "db b-SLOT x2 @a", "`orch volume rename app/a b-1` first. Only the first replica gets it."},
+		{"db a x2 max=1", "db b-SLOT x2", "save each copy, as with `orch volume export app/a FILE --node a`, " +
+			"and run `orch volume import app/b-1 FILE` and so on after you deploy."},
+		{"db /srv", "db b", ", and run `orch volume import app/b FILE` after you deploy."},
+	} {
+		v, d := clusterOf(t, app(c.runs)).State.View(), &Draft{Release: &api.Release{Stack: "app", Spec: app(c.next)}}
+		succeed(t, d.resolveVolumes(v))
+		require.Contains(t, d.Detached(v, func(*api.Volume) *api.HostVolume { return nil })[0].Advice, c.want)
 	}
 }
 

@@ -46,7 +46,7 @@ func (c *mountCheck) describe(x detachment) *api.DetachedData {
 	default:
 		change = fmt.Sprintf("gets %s at %s, which may be empty", describedName(out.Replacement), x.target)
 	}
-	out.Text = fmt.Sprintf("%s %s; its data is kept in %s", x.service.Name, change, prose.FirstFew(copies))
+	out.Text = fmt.Sprintf("%s %s; its data is kept in %s", x.subject(), change, prose.FirstFew(copies))
 	if x.movedTo != "" {
 		out.Text += ", and is mounted at " + x.movedTo
 	}
@@ -54,6 +54,21 @@ func (c *mountCheck) describe(x detachment) *api.DetachedData {
 		out.Advice = c.advice(x) + c.dumpAdvice(x)
 	}
 	return out
+}
+
+// subject returns the service, or its slots that start empty if others don't.
+func (x detachment) subject() string {
+	if !x.startsEmpty || len(x.emptyKeys) == 0 {
+		return x.service.Name
+	}
+	var slots []string
+	for _, key := range x.emptyKeys {
+		slots = append(slots, x.service.Name+"."+key)
+	}
+	if len(slots) == 1 {
+		return slots[0]
+	}
+	return "each of " + prose.FirstFew(slots)
 }
 
 // isManaged reports whether a mount of the release is a volume that orch creates empty.
@@ -78,9 +93,23 @@ func (c *mountCheck) advice(x detachment) string {
 		return "Unless the data is there already, copy it first: " + export + " saves it as an archive."
 	}
 	if ways := c.waysToRename(x); len(ways) > 0 {
-		return "To keep the data, " + strings.Join(ways, ", or ") + "."
+		advice := "To keep the data, " + strings.Join(ways, ", or ") + "."
+		if !api.PerTask(x.source) && len(c.keysToCompare(x.service, x.instead, nil)) > 1 {
+			advice += " Only the first replica gets it."
+		}
+		return advice
 	}
-	return "To carry the data over, save it with " + export + ", and run `orch volume import` after you deploy."
+	key := slices.Concat(x.emptyKeys, c.keysOf(x.service), []string{"1"})[0]
+	target := spec.Shown(spec.Data{Name: c.names.Declared(x.instead.Source)}.NameInSlot(key))
+	load := "`orch volume import " + api.VolumeID(c.next.Name, target) + " FILE`"
+	if len(x.emptyKeys) != 1 && len(c.keysToCompare(x.service, x.instead, nil)) > 1 {
+		load += " and so on"
+	}
+	save := "it with " + export
+	if len(x.rows) > 1 {
+		save = "each copy, as with " + export
+	}
+	return "To carry the data over, save " + save + ", and run " + load + " after you deploy."
 }
 
 // waysToRename returns instructions, each of which gives the data the name of the new volume.
