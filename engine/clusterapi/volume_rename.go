@@ -95,9 +95,15 @@ func resolveVolumes(v state.View, r connect.AnyRequest) error {
 		resolve(&m.Subject)
 	case *api.DeleteBackupsRequest:
 		stored := v.StoredVolume(m.Subject)
-		if len(m.Ids) > 0 && !hasBackup(m.Subject, m.Ids[0]) {
+		switch hasOwn := hasBackup(m.Subject, ""); {
+		case stored == m.Subject:
+		case len(m.Ids) > 0 && !hasOwn:
 			resolve(&m.Subject)
-		} else if !hasBackup(m.Subject, "") && hasBackup(stored, "") { // a repeated command must not reach further
+		case len(m.Ids) > 0 && !hasBackup(m.Subject, m.Ids[0]): // the operator may mean the replaced volume
+			return fmt.Errorf("%s is not one of the backups that are stored as %q, which belong to a volume that a "+
+				"rename has replaced: --all deletes those. The volume that has the name now is stored as %q",
+				m.Ids[0], m.Subject, stored)
+		case !hasOwn && hasBackup(stored, ""): // a repeated command must not reach further
 			return fmt.Errorf("the backups of %q are stored as %q: use that name to delete them all", m.Subject, stored)
 		}
 	}

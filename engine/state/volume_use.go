@@ -21,7 +21,7 @@ func (v View) VolumeUsers(row *api.Volume) (slots []string) {
 		}
 		mounts := func(version string) bool {
 			return slices.ContainsFunc(v.DataOf(slot.ServiceId, version), func(d spec.Data) bool {
-				return spec.MayName(d.Name, row.Name())
+				return spec.MayName(d.NameInSlot(SlotNode(slot)), row.Name())
 			})
 		}
 		runs := func(t *api.Task) bool { return Live(t) && t.NodeId == row.NodeId && mounts(t.Version) }

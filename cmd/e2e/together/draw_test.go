@@ -121,7 +121,7 @@ var features = []string{
 	"{report|||}", "{upgrade|||}", "{pauses|||||}", "{large|||}", "{ssd|||||}", "{bind||||}", "{key||}",
 	"{registry|||||||}", "{port=8001||}", "{host=www||}", "{take-over=STACK|||||||||}", "{--force|||||||}",
 	"{near|||||}", "{global|||||}", "{needs-shop|||||}", "{--no-start|||||||||||}",
-	"{uploads||}", "{copies=one|copies=one|copies=per_node|}", "{shared|shared canary|}",
+	"{uploads||}", "{copies=one|copies=one|copies=per_node|}", "{shared|shared canary|}", "{per-slot-uploads|||||}",
 }
 
 // drawer draws the lines of one case, mostly about what the cluster has.

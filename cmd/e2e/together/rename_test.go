@@ -37,6 +37,11 @@ func TestRenamedVolumesKeepTheirData(t *testing.T) {
 			"orch backup run shop/store-1", "orch volume rename shop/store-2 data => belongs to the renamed",
 			"orch stack rollback shop 1", has,
 		},
+		"per slot after one copy for all": {
+			"deploy shop db uploads copies=one", "deploy shop db uploads copies=one per-slot-uploads", "wait 2m",
+			`orch volume ls => shop/uploads-1 +n\d +shop/web\.1 +[^ ]* +ok`, "orch volume move shop/uploads-2",
+			`orch volume ls => shop/uploads-1 +n\d +shop/web\.1 +[^ ]* +ok`,
+		},
 		"per slot by command": {"orch volume rename shop/data store-1", same, slots, has},
 		"snapshot": {
 			slots + " renamed snapshot upgrade tag=2", "wait 30m", "orch stack rollback shop 1 --data", has,
@@ -50,7 +55,9 @@ func TestRenamedVolumesKeepTheirData(t *testing.T) {
 			command + " --replace", has, renamed, "wait 50h", "orch volume ls --trash => shop/store",
 			"orch stack rollback shop 2", has, "orch volume restore shop/store => Restored shop/data", has,
 			"orch volume undelete shop/store", "orch service restart shop/db", has, "orch volume rm shop/store",
-			"orch volume purge shop/store", "orch backup rm shop/store --all", "wait 2h",
+			"orch volume purge shop/store", "orch backup ls shop/store => stored as shop/data",
+			"orch backup rm shop/store 0000000f => not one of the backups that are stored as",
+			"orch backup rm shop/store --all", "wait 2h",
 			"orch backup rm shop/store --all => are stored as", has,
 		},
 		"per slot by mistake": {slots, "wait 30m", "orch volume rename shop/data store-1 --replace", has, slots, has},

@@ -80,6 +80,9 @@ With a volume or "cluster", list its backups instead, newest first.`,
 		case request.Subject != "" && output == "json":
 			return cli.PrintMessages(cmd, r.Msg.Backups)
 		case request.Subject != "":
+			if all := r.Msg.Backups; len(all) > 0 && all[0].Subject != request.Subject {
+				cmd.PrintErrf("Volume %s and these backups are stored as %s.\n", request.Subject, all[0].Subject)
+			}
 			return backupTable(r.Msg.Backups).Print(cmd, output)
 		case output == "json":
 			return cli.PrintMessages(cmd, r.Msg.Statuses)

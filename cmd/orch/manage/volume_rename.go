@@ -2,6 +2,7 @@ package manage
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 
 func volumeRename() *cobra.Command {
 	var timeout time.Duration
-	var replace bool
+	var replace, yes bool
 	cmd := &cobra.Command{
 		Use: "rename STACK/OLD NEW", Short: "Give a volume another name, and keep its data",
 		Long: `Rename a volume with all its copies, its trash and its backups. Then use the new
@@ -25,7 +26,8 @@ Nothing is copied, and tasks keep running. The old name still refers to the same
 data, so that rollbacks find it, and no other volume can take that name.
 
 If you have already deployed the new name and got an empty volume, --replace
-puts that one in the trash, and restarts its tasks with the data of OLD.`,
+puts that one in the trash, and restarts its tasks with the data of OLD. It asks
+for confirmation; without a terminal, it needs --yes.`,
 		Example: "  orch volume rename shop/data pgdata\n  orch volume rename shop/data pgdata --replace",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cli.Exactly("a volume, STACK/OLD", "its new name")(cmd, args); err != nil {
@@ -36,6 +38,11 @@ puts that one in the trash, and restarts its tasks with the data of OLD.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			stack, _, _ := strings.Cut(args[0], "/")
 			name := strings.TrimPrefix(args[1], stack+"/")
+			question := fmt.Sprintf("Put volume %s/%s in the trash, and restart its tasks with the data of %s?",
+				stack, name, args[0])
+			if err := cli.Confirm(cmd, yes || !replace, question); err != nil {
+				return err
+			}
 			request := &api.RenameVolumeRequest{Volume: args[0], Name: name, Replace: replace}
 			r, err := client.RenameVolume(cmd.Context(), connect.NewRequest(request))
 			if connect.CodeOf(err) == connect.CodeUnimplemented {
@@ -44,6 +51,7 @@ puts that one in the trash, and restarts its tasks with the data of OLD.`,
 				return err
 			}
 			if replace {
+				r.Msg.Changes, r.Msg.Volumes = nil, nil // they go by stored names, and read like the reverse change
 				return follow(cmd, client, r.Msg, timeout)
 			}
 			return cli.Report(cmd, nil, "Volume %s is now named %s. Use that name in the playbook; the old one still "+
@@ -51,6 +59,7 @@ puts that one in the trash, and restarts its tasks with the data of OLD.`,
 		}),
 	}
 	cmd.Flags().BoolVar(&replace, "replace", false, "put an existing volume NEW in the trash")
+	cli.YesFlag(cmd, &yes)
 	timeoutFlag(cmd, &timeout)
 	return cmd
 }

@@ -19,9 +19,10 @@ data = volume(
     renamed_from = _on("renamed", "data"),
 )
 uploads = volume(
-    "uploads",
+    _on("per-slot-uploads", "uploads-" + task.slot, "uploads"),
+    renamed_from = _on("per-slot-uploads", "uploads"),
     shared = "shared" in features,
-    copies = _value("copies"),
+    copies = _on("per-slot-uploads", None, _value("copies")),
     backup = _on("backup", backup("off", every = "6h")),
 )
 shared = [network("backbone", shared = True)] if name == "shop" else []
