@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -44,7 +45,11 @@ func (s *step) first(journal []*api.Op) *api.Op {
 	case last.Kind == api.OpWaitHealthy && !last.Ok:
 		return &api.Op{Kind: api.OpFail, Policy: s.onFailure(), Reason: last.Reason, Engine: true}
 	case len(s.remaining()) > 0:
-		return &api.Op{Kind: api.OpReplace, Slots: ids(s.remaining()), Order: "start-first", Engine: true}
+		order := api.OrderStartFirst
+		if slices.ContainsFunc(s.view.TasksOf(s.svc.Id), state.Live) { // it was declared again before they had ended
+			order = cmp.Or(s.r.Policy.GetOrder(), order)
+		}
+		return &api.Op{Kind: api.OpReplace, Slots: ids(s.remaining()), Order: order, Engine: true}
 	}
 	return &api.Op{Kind: api.OpSucceed, Engine: true}
 }
