@@ -99,7 +99,7 @@ func relatedStacks(svc *api.Service) (all []string) {
 func (c *cluster) followAdvice(id string) {
 	r, tried, result := rand.New(rand.NewPCG(uint64(c.Now.Unix()), 0)), map[string]int{}, ""
 	for range maxAdvice {
-		text := c.read(id, result+c.diagnosis(id), map[string]bool{})
+		text := c.read(id, undoes.ReplaceAllString(result, "")+c.diagnosis(id), map[string]bool{})
 		lines := slices.DeleteFunc(c.advice(id, text), onlyReads.MatchString)
 		if len(lines) == 0 {
 			break
@@ -129,6 +129,8 @@ func (c *cluster) read(id, text string, seen map[string]bool) string {
 var (
 	quoted    = regexp.MustCompile("`(orch [^`]+)`|for an operator: (orch [a-z/ -]+)")
 	onlyReads = regexp.MustCompile(`^orch (explain|status|ps|doctor|\w+ (ls|watch|inspect|scaling|releases))\b`)
+	// undoes matches where a command says how to reverse it, which is not advice.
+	undoes = regexp.MustCompile("until `orch service scale \\S+ --auto`")
 	// unsimulated matches the commands that need a real host or a file.
 	unsimulated = regexp.MustCompile(`^orch (bootstrap|upgrade|join|run|deploy|plan|logs|events|cluster|route check|` +
 		`backup target add|volume (im|ex)port)\b`)
