@@ -132,7 +132,11 @@ func failedLog(v state.View, r *api.Release) string {
 	if svc == nil {
 		return ""
 	}
+	returnedTo := "" // a version whose failures don't explain the release's
 	if ro := v.Rollout(svc.RolloutId); ro.GetRelease() == r.Number {
+		if ro.Outcome == api.OutcomeRolledBack {
+			returnedTo = ro.FromVersion
+		}
 		for _, op := range slices.Backward(ro.Journal) {
 			if len(op.Failed) > 0 {
 				return op.FailedTask
@@ -145,7 +149,8 @@ func failedLog(v state.View, r *api.Release) string {
 	}
 	log, newest := svc.Id, r.CreatedAt.AsTime()
 	for _, t := range v.TasksOf(svc.Id) {
-		if t.Status.GetState() != api.TaskState_TASK_STATE_FAILED || t.CreatedAt.AsTime().Before(newest) {
+		if t.Status.GetState() != api.TaskState_TASK_STATE_FAILED || t.CreatedAt.AsTime().Before(newest) ||
+			t.Version == returnedTo {
 			continue
 		}
 		log, newest = t.Id, t.CreatedAt.AsTime()

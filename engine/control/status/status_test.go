@@ -268,3 +268,27 @@ func TestOutageInAReleaseThatNeverEnds(t *testing.T) {
 		})
 	}
 }
+
+// Resuming a rollback clears its journal, and its own tasks have failed more recently than those of the update.
+func TestFailedLogAfterAResumedRollback(t *testing.T) {
+	w := simtest.New()
+	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
+	for _, image := range []string{"v1", "v2"} {
+		s := web(1)
+		s.Task.Image, s.Update = image, &api.RolloutPolicy{Order: api.OrderStopFirst, OnFailure: api.OnFailureRollback}
+		s.Rollback = &api.RolloutPolicy{Order: api.OrderStopFirst}
+		_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{s}}, "run")
+		require.NoError(t, err)
+		require.NoError(t, w.Advance(2*time.Second))
+		w.Break("v1", "the old one broke", -time.Second, 2)
+		w.Break("v2", "the new one broke", -time.Second, -1)
+	}
+	require.NoError(t, w.Advance(time.Minute))
+	resume := &api.SignalRollout{ServiceId: "app/web", Signal: api.SignalResume}
+	_, err := w.Propose(&api.Command{Kind: &api.Command_SignalRollout{SignalRollout: resume}})
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Minute))
+	stack := status.Stack(w.State.View(), "app", w.Now)
+	require.Contains(t, stack.Reason, "the new one broke")
+	require.Equal(t, "app/web.1#2", stack.FailedLog)
+}
