@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -75,12 +76,11 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 	if last.Outcome == api.OutcomeRolledBack { // its parameters aren't in effect
 		last = current(v, v.Stack(next.Stack))
 	}
-	given, before, inEffect := params(next), params(last), params(last)
-	if r := rolledBack(v, last); r != nil {
-		inEffect = params(r)
-	}
-	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if given[name] == nil && inEffect[name] != nil {
+	given, names := params(next), slices.Sorted(maps.Keys(params(last)))
+	last = cmp.Or(rolledBack(v, last), last) // a rollback may have dropped some, or changed their values
+	before := params(last)
+	for _, name := range names {
+		if given[name] == nil && before[name] != nil {
 			note(fmt.Sprintf("--set %s=%s", name, strings.Trim(string(before[name]), `"`)), last)
 		}
 	}
