@@ -39,6 +39,7 @@ type detachment struct {
 	movedTo     string     // another target that has the data after the release, or ""
 	isRemoved   bool       // the service is
 	isUnpinned  bool       // the source stays, but tasks may run on other nodes
+	isElsewhere bool       // the source stays, but the service may not run where its copy is
 	startsEmpty bool
 	emptyKeys   []string // of the slots that start empty, if others don't
 }
@@ -118,7 +119,10 @@ func (c *mountCheck) successor(svc *api.ServiceSpec, m *api.Mount, added []*api.
 func (c *mountCheck) changed(svc, next *api.ServiceSpec, m *api.Mount) detachment {
 	x := detachment{service: next, target: path.Clean(m.Target), source: m.Source}
 	if x.instead = mountAt(next.Task, x.target); x.instead != nil && c.isSameSource(svc, m, next, x.instead) {
-		return c.unpinned(x, svc, m)
+		if x = c.unpinned(x, svc, m); len(x.rows) == 0 && next.Name != svc.Name {
+			x = c.outOfReach(x, svc, m)
+		}
+		return x
 	}
 	remaining, keys := c.keysOf(next), c.keysToCompare(svc, m, x.instead)
 	for _, key := range keys {
@@ -157,6 +161,34 @@ func (c *mountCheck) changed(svc, next *api.ServiceSpec, m *api.Mount) detachmen
 	return x
 }
 
+// outOfReach completes x if a service that takes the place of svc may not run on a node where svc has its copy. Under
+// the same name, dataCheck.stays refuses that.
+func (c *mountCheck) outOfReach(x detachment, svc *api.ServiceSpec, m *api.Mount) detachment {
+	if svc.Mode == api.ModeGlobal {
+		return x
+	}
+	isReached := false
+	for _, key := range c.keysToCompare(svc, m, x.instead) {
+		for _, row := range c.rowsAt(c.old, svc, m, key) {
+			switch n := c.view.Node(row.NodeId); {
+			case n == nil:
+			case spec.Fits(x.service, n):
+				isReached = isReached || c.hasData(row)
+			case c.hasSlotOf(row, svc) && c.mayHaveData(row):
+				x.rows, x.isElsewhere = append(x.rows, row), true
+			}
+		}
+	}
+	x.startsEmpty = x.isElsewhere && !isReached
+	return x
+}
+
+func (c *mountCheck) hasSlotOf(row *api.Volume, svc *api.ServiceSpec) bool {
+	return slices.ContainsFunc(row.Slots, func(slot string) bool {
+		return strings.HasPrefix(slot, spec.ServiceID(c.next.Name, svc.Name)+".")
+	})
+}
+
 // removed returns the data at a mount of a service that the release drops, unless other services go on using it.
 func (c *mountCheck) removed(svc *api.ServiceSpec, m *api.Mount) detachment {
 	x := detachment{service: svc, target: path.Clean(m.Target), isRemoved: true}
@@ -183,9 +215,8 @@ func (c *mountCheck) returned(svc *api.ServiceSpec) detachment {
 	if x.instead == nil {
 		return x
 	}
-	isOwn := func(slot string) bool { return strings.HasPrefix(slot, spec.ServiceID(c.next.Name, svc.Name)+".") }
 	for _, row := range c.view.VolumesOf(c.next.Name) {
-		if !row.InTrash() && row.OnRemove != api.OnRemoveDelete && slices.ContainsFunc(row.Slots, isOwn) &&
+		if !row.InTrash() && row.OnRemove != api.OnRemoveDelete && c.hasSlotOf(row, svc) &&
 			!c.isAliasOf(x.instead, row) && c.mayHaveData(row) {
 			x.rows = append(x.rows, row)
 		}

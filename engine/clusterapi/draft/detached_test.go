@@ -86,8 +86,13 @@ func TestDetached(t *testing.T) {
 			want: `= db is removed; its data is kept in volume "data"`},
 		"removed stack, renamed service": {runs: "db data", action: api.StackRemove, next: "pg data"},
 		"one copy for the first slot": {runs: "db d x2 @a", next: "db d-SLOT x2 @a",
-			want: `! db.2 gets the empty volume "d-{slot}"`,
+			want: `! db.2 gets the empty volume "d-2"`,
 			edit: func(s *api.StackSpec) { s.Volumes[0].RenamedFrom = "d" }},
+		"renamed away from its copy": {runs: "x c:shared @a, y c:shared @a", next: "x c:shared @a, z c:shared @b",
+			want: `! z gets the empty volume "c" at /0; its data is kept in volume "c" (2 KiB on a)`},
+		"renamed beside its copy": {runs: "x c:shared @a, y c:shared @b", next: "x c:shared @a, z c:shared @b"},
+		"renamed to another copy": {runs: "x c:shared @a, y c:shared @b", next: "x c:shared @a, z c:shared @a",
+			want: `= z gets volume "c" at /0; its data is kept in volume "c" (2 KiB on b)`},
 		"stack that returns": {runs: "db data", action: api.StackRemove, next: "db data logs"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -42,7 +42,11 @@ func (c *mountCheck) describe(x detachment) *api.DetachedData {
 	case !x.startsEmpty:
 		change = fmt.Sprintf("gets %s at %s", describedName(out.Replacement), x.target)
 	case c.isManaged(x.instead):
-		change = fmt.Sprintf("gets the empty %s at %s", describedName(out.Replacement), x.target)
+		name := out.Replacement
+		if len(x.emptyKeys) == 1 {
+			name = spec.Data{Name: name}.NameInSlot(x.emptyKeys[0])
+		}
+		change = fmt.Sprintf("gets the empty %s at %s", describedName(name), x.target)
 	default:
 		change = fmt.Sprintf("gets %s at %s, which may be empty", describedName(out.Replacement), x.target)
 	}
@@ -85,6 +89,8 @@ func (c *mountCheck) advice(x detachment) string {
 	case x.isUnpinned:
 		return "Unless every node sees the same files there, save them with " + export +
 			", unpack that on shared storage, and mount it under a new name."
+	case x.isElsewhere:
+		return fmt.Sprintf("To keep the data, let it run on %s, or save it with %s.", c.ledger.NodeName(row), export)
 	case x.movedTo != "":
 		return fmt.Sprintf("Make sure that its program looks for the data at %s, or keep the path.", x.movedTo)
 	case x.instead == nil || x.instead.Type == api.MountTmpfs:
@@ -139,7 +145,7 @@ func (c *mountCheck) waysToRename(x detachment) (ways []string) {
 // dumpAdvice says how a new volume gets the data from a dump before its service starts, if the old one has dumps.
 func (c *mountCheck) dumpAdvice(x detachment) string {
 	row := x.rows[0]
-	if x.movedTo != "" || x.isUnpinned ||
+	if x.movedTo != "" || x.isUnpinned || x.isElsewhere ||
 		spec.DeclaredVolume(c.old, row.Name()).GetBackup().GetConsistency() != api.ConsistencyDump {
 		return ""
 	}
