@@ -65,6 +65,9 @@ func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 		if st.Target = t.usable[0].Target; t.isOrphaned(v) && !v.IsRehearsal() {
 			st.Problem, st.Advice = t.fate(v)
 		}
+		if note := renameNote(v, t.id); note != "" {
+			st.Problem = strings.TrimSuffix(note+"; "+st.Problem, "; ")
+		}
 		return st
 	}
 	if st.Target = t.spec.Target; v.IsRehearsal() {
@@ -240,4 +243,15 @@ func age(d time.Duration) string {
 	}
 	text := strings.TrimSuffix(max(d, time.Minute).Truncate(time.Minute).String(), "0s")
 	return strings.Replace(text, "h0m", "h", 1)
+}
+
+// renameNote says what a rename has made of the volume that backups are stored under, or returns "".
+func renameNote(v state.View, id string) string {
+	stack, name, _ := strings.Cut(id, "/")
+	if v.StoredVolume(id) != id {
+		return "these backups belong to the volume that a rename has replaced"
+	} else if present := v.VolumeNames(stack).Present(name); present != name {
+		return "these backups belong to the volume that is now named " + api.VolumeID(stack, present)
+	}
+	return ""
 }

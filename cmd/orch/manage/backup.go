@@ -248,6 +248,7 @@ needs --yes.`,
 			return cli.Report(cmd, nil, "%s has no backups.", args[0])
 		}
 		what := fmt.Sprintf("%s of %s", cli.Counted(len(plan.Msg.Backups), "backup"), args[0])
+		noteUnusedBackups(cmd, client, plan.Msg.Backups[0].Subject)
 		if err := cli.Confirm(cmd, yes, "Delete "+what+"? This can't be undone."); err != nil {
 			return err
 		}
@@ -261,4 +262,19 @@ needs --yes.`,
 	cmd.Flags().BoolVar(&all, "all", false, "delete all backups of a volume that is no longer backed up")
 	cli.YesFlag(cmd, &yes)
 	return cmd
+}
+
+// noteUnusedBackups says why a volume that has backups isn't backed up any more, if the cluster knows.
+func noteUnusedBackups(cmd *cobra.Command, client clients.Cluster, subject string) {
+	stack, _, _ := strings.Cut(subject, "/")
+	r, err := client.ListBackups(cmd.Context(), connect.NewRequest(&api.ListBackupsRequest{Stack: stack}))
+	if err != nil {
+		return // the question is complete without it
+	}
+	for _, s := range r.Msg.Statuses {
+		if s.Subject == subject && s.State == api.BackupOff && s.Problem != "" {
+			cmd.PrintErrf("note: %s: %s\n", subject, s.Problem)
+			return
+		}
+	}
 }
