@@ -16,7 +16,8 @@ func Exclusive(t *api.TaskSpec) string {
 		switch {
 		case m.ReadOnly || m.Shared || m.Type == api.MountTmpfs:
 		case m.Type == api.MountVolume:
-			return fmt.Sprintf("it writes to volume %q", m.Source)
+			name, _ := api.SplitRenamed(m.Source)
+			return fmt.Sprintf("it writes to volume %q", name)
 		case !shareable(m.Source):
 			return fmt.Sprintf("it writes to %s of its host", m.Source)
 		}

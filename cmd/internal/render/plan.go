@@ -203,7 +203,7 @@ func orderReason(s *api.StackSpec, service string) string {
 	if why == "" {
 		return ""
 	}
-	return "stop-first since " + why
+	return "stop-first since " + spec.Shown(why)
 }
 
 const (

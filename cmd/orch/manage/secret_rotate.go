@@ -75,7 +75,7 @@ func noteSkipped(cmd *cobra.Command, client clients.Cluster, name string) {
 	}
 	for _, s := range all.Msg.Secrets {
 		if s.Name == name && s.Stack != "" && s.Note != "" {
-			printSecretNote(cmd, "the rotation skips one stack: "+s.Note)
+			printSecretNote(cmd, "one stack keeps the old value: "+s.Note)
 		}
 	}
 }
