@@ -19,6 +19,7 @@ var rewordings = []struct {
 	{"was rolled", regexp.MustCompile(`(release \d+) was rolled back`), "$1 is rolled back"},
 	{"restarting", regexp.MustCompile(`restarting (in a moment|after \d+ failures)`), "restarts $1"},
 	{"making", regexp.MustCompile(`making (room for the next version)`), "makes $1"},
+	{"0 replicas", regexp.MustCompile(`(has a task), which it won't at 0 replicas: run .orch [^=]+=1.`), "$1"},
 	{"so far", regexp.MustCompile(`(\d+ of \d+) so far, `), "$1 are, "},
 	{"its repl", regexp.MustCompile(`its replacement has to wait:`), "its successor waits:"},
 	{"its repl", regexp.MustCompile(`its replacement can't start yet:`), "its successor"},

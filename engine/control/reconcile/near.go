@@ -134,7 +134,12 @@ func (s *service) awaitsAnchor(slot *api.Slot) *api.Phrase {
 	case !near || a.Node != "":
 		return nil
 	case a.Slot == "":
-		return phrase.AwaitsAnchorTask(s.svc.Spec.Placement.Near)
+		name := s.svc.Spec.Placement.Near
+		if other := s.view.Service(spec.ServiceID(s.svc.Stack, name)); other != nil && !other.Removed &&
+			s.view.Idle(other) {
+			return phrase.AwaitsIdleAnchor(name, other.Id)
+		}
+		return phrase.AwaitsAnchorTask(name)
 	default:
 		return phrase.AwaitsAnchorNode(a.Slot)
 	}

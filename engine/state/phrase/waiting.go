@@ -10,6 +10,8 @@ var (
 	AwaitsTimeout = with2[string, string]("awaits_timeout_on_node",
 		"node %[1]q is down, and %[2]s may still run there, so no other task starts: "+
 			"bring the node back, or `orch node rm %[1]s` if it is off for good, or wait for the job's timeout")
+	AwaitsIdleAnchor = with2[string, string]("awaits_task_of_idle",
+		"waiting until %s has a task, which it won't at 0 replicas: run `orch service scale %s=1`")
 	AwaitsEnd        = with1[string]("awaits_end_of", "waiting until %s has ended")
 	AwaitsFormerNode = with1[string]("awaits_former_node", "waiting a few seconds for its former node %q")
 )
