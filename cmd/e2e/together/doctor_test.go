@@ -138,6 +138,7 @@ var (
 	needsRelease = regexp.MustCompile(
 		crash + "|deploy the version that should run|or remove the dependency|(in its|the changed) playbook")
 	blamesPlacement = regexp.MustCompile(`node\.labels|what it needs in its playbook|\bnear\b`)
+	networkUser     = regexp.MustCompile(`network \S+ is used by ([\w/-]+).*: remove these services`)
 	downNode        = regexp.MustCompile(`node (n\d)(?:: it has been down|: Docker can't be used| back)`)
 )
 
@@ -152,6 +153,9 @@ func (c *cluster) advice(id, text string) (lines []string) {
 	}
 	if strings.Contains(text, "`orch backup target add off URL`") {
 		lines = append(lines, "add-target")
+	}
+	for _, m := range networkUser.FindAllStringSubmatch(text, -1) {
+		lines = append(lines, "orch service rm "+m[1])
 	}
 	for _, m := range downNode.FindAllStringSubmatch(text, -1) {
 		lines = append(lines, "up "+m[1])
