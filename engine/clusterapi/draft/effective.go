@@ -53,8 +53,13 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 		case svc.Removed:
 		case svc.Release > newest.Number:
 			addObjects(s, svc.Spec, from)
-		case svc.Release < newest.Number && newest.Outcome != "" && newest.Outcome != api.OutcomeSucceeded:
-			addObjects(s, svc.Spec, from) // no release has succeeded, and the newest may have dropped what it uses
+		case newest.Outcome != "" && newest.Outcome != api.OutcomeSucceeded:
+			// No release has succeeded, and the newest may have dropped what the service uses. After a rollback, the
+			// service's own release doesn't say which one its spec is from.
+			for _, r := range v.Releases(st.Name) {
+				addObjects(s, svc.Spec, r.Spec)
+			}
+			addObjects(s, svc.Spec, from)
 			addObjects(s, svc.Spec, newest.Spec)
 		}
 	}
