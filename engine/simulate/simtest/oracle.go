@@ -306,12 +306,13 @@ func (o *Oracle) checkOthers(t *api.Task, u simulate.Use) {
 		v := o.world.State.View()
 		isSurge := v.Slot(slot).GetGroup() != "" &&
 			strings.HasPrefix(v.Slot(slot).RolloutId+"/", v.Service(t.ServiceId).GetRolloutId()+"/")
+		succeeds := o.isRemoved(id) && v.Task(id).GetServiceId() != t.ServiceId // replicas may share a copy
 		slot, _ = state.TwinOf(slot)
 		for _, other := range uses {
 			switch {
 			case id == t.Id || other.ID != u.ID || o.history(other.Copy).givenUp || IsTemporary(u.ID):
 			case isSurge && other.Shared && other.Copy == u.Copy: // the release in progress lets both versions write
-			case (slot == t.SlotId || isNew && other.Copy == u.Copy && o.isRemoved(id)) &&
+			case (slot == t.SlotId || isNew && other.Copy == u.Copy && succeeds) &&
 				!u.ReadOnly && !other.ReadOnly && !(u.Shared && other.Copy == u.Copy):
 				o.failf("%s starts to write to %s, while %s writes to %s", t.Id, where(u.Copy), id, where(other.Copy))
 			case other.Copy == u.Copy:
