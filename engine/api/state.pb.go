@@ -1596,7 +1596,9 @@ type RuntimeFacts struct {
 	// Why the agent can't connect to the addresses of containers; empty: it can.
 	Isolated string `protobuf:"bytes,12,opt,name=isolated,proto3" json:"isolated,omitempty"`
 	// Of its containers, such as linux/arm64. Docker's may differ from the agent's; empty: the agent's.
-	Platform      string `protobuf:"bytes,13,opt,name=platform,proto3" json:"platform,omitempty"`
+	Platform string `protobuf:"bytes,13,opt,name=platform,proto3" json:"platform,omitempty"`
+	// The runtime's folders whose disks are nearly full, one for each disk.
+	FullFolders   []string `protobuf:"bytes,14,rep,name=full_folders,json=fullFolders,proto3" json:"full_folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1720,6 +1722,13 @@ func (x *RuntimeFacts) GetPlatform() string {
 		return x.Platform
 	}
 	return ""
+}
+
+func (x *RuntimeFacts) GetFullFolders() []string {
+	if x != nil {
+		return x.FullFolders
+	}
+	return nil
 }
 
 // Guest is a foreign container on a stack's network.
@@ -3701,8 +3710,10 @@ type TaskStatus struct {
 	// Set while its runtime doesn't answer and nothing else shows that the task runs: the time when that began. `state`
 	// is the last one known then, and the task isn't ready.
 	UnobservedSince *timestamppb.Timestamp `protobuf:"bytes,23,opt,name=unobserved_since,json=unobservedSince,proto3" json:"unobserved_since,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// A hash of its image's layers and command. Unlike image_id, it is the same in all of Docker's stores; 0: unknown.
+	ImageContent  uint64 `protobuf:"fixed64,24,opt,name=image_content,json=imageContent,proto3" json:"image_content,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskStatus) Reset() {
@@ -3894,6 +3905,13 @@ func (x *TaskStatus) GetUnobservedSince() *timestamppb.Timestamp {
 		return x.UnobservedSince
 	}
 	return nil
+}
+
+func (x *TaskStatus) GetImageContent() uint64 {
+	if x != nil {
+		return x.ImageContent
+	}
+	return 0
 }
 
 // SidecarStatus is the status of a task's sidecar.
@@ -6350,7 +6368,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x04last\x18\x06 \x01(\rR\x04last\x129\n" +
 	"\n" +
 	"created_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12\x10\n" +
-	"\x03mtu\x18\b \x01(\x05R\x03mtu\"\xef\x03\n" +
+	"\x03mtu\x18\b \x01(\x05R\x03mtu\"\x9c\x04\n" +
 	"\fRuntimeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -6366,7 +6384,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\areloads\x18\v \x01(\bB\b\x88\xb5\x18\n" +
 	"\x90\xb5\x18\x01R\areloads\x12$\n" +
 	"\bisolated\x18\f \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\bisolated\x12$\n" +
-	"\bplatform\x18\r \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\bplatform\"f\n" +
+	"\bplatform\x18\r \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\bplatform\x12+\n" +
+	"\ffull_folders\x18\x0e \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\vfullFolders\"f\n" +
 	"\x05Guest\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12%\n" +
@@ -6596,7 +6615,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x126\n" +
 	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12:\n" +
-	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\xe0\b\n" +
+	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x8f\t\n" +
 	"\n" +
 	"TaskStatus\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
@@ -6631,7 +6650,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\freload_error\x18\x15 \x01(\tB\b\x88\xb5\x18\n" +
 	"\x90\xb5\x18\x01R\vreloadError\x12<\n" +
 	"\x0emessage_phrase\x18\x16 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\rmessagePhrase\x12O\n" +
-	"\x10unobserved_since\x18\x17 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x0funobservedSince\"\xeb\x01\n" +
+	"\x10unobserved_since\x18\x17 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x0funobservedSince\x12-\n" +
+	"\rimage_content\x18\x18 \x01(\x06B\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fimageContent\"\xeb\x01\n" +
 	"\rSidecarStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12(\n" +
