@@ -1330,7 +1330,12 @@ type BuildSpec struct {
 	Image      string                 `protobuf:"bytes,7,opt,name=image,proto3" json:"image,omitempty"`         // name of an image in the operator's Docker
 	Command    []string               `protobuf:"bytes,8,rep,name=command,proto3" json:"command,omitempty"`     // writes an image archive
 	// The folder of the package that declares the build, which no file of it may leave; empty: no package does.
-	Within        string `protobuf:"bytes,9,opt,name=within,proto3" json:"within,omitempty"`
+	Within   string            `protobuf:"bytes,9,opt,name=within,proto3" json:"within,omitempty"`
+	Contexts map[string]string `protobuf:"bytes,10,rep,name=contexts,proto3" json:"contexts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name: a folder, or "docker-image://" and an image
+	Ssh      []string          `protobuf:"bytes,11,rep,name=ssh,proto3" json:"ssh,omitempty"`                                                                                     // "ID" for the operator's agent, or "ID=PATH" of a key or socket
+	// As in the flags of `docker build`. They don't decide the image, so the build's key and releases leave them out.
+	CacheFrom     []string `protobuf:"bytes,12,rep,name=cache_from,json=cacheFrom,proto3" json:"cache_from,omitempty"`
+	CacheTo       []string `protobuf:"bytes,13,rep,name=cache_to,json=cacheTo,proto3" json:"cache_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1426,6 +1431,34 @@ func (x *BuildSpec) GetWithin() string {
 		return x.Within
 	}
 	return ""
+}
+
+func (x *BuildSpec) GetContexts() map[string]string {
+	if x != nil {
+		return x.Contexts
+	}
+	return nil
+}
+
+func (x *BuildSpec) GetSsh() []string {
+	if x != nil {
+		return x.Ssh
+	}
+	return nil
+}
+
+func (x *BuildSpec) GetCacheFrom() []string {
+	if x != nil {
+		return x.CacheFrom
+	}
+	return nil
+}
+
+func (x *BuildSpec) GetCacheTo() []string {
+	if x != nil {
+		return x.CacheTo
+	}
+	return nil
 }
 
 // BuildSecret is a value that a build may mount. It stays on the machine that builds. One of env and file is set.
@@ -4254,7 +4287,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fExtraHostsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x94\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf3\x04\n" +
 	"\tBuildSpec\x12\x1e\n" +
 	"\acontext\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\acontext\x12$\n" +
 	"\n" +
@@ -4266,8 +4299,17 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\tplatforms\x18\x06 \x03(\tB\x04\x88\xb5\x18\vR\tplatforms\x12\x1a\n" +
 	"\x05image\x18\a \x01(\tB\x04\x88\xb5\x18\vR\x05image\x12\x1e\n" +
 	"\acommand\x18\b \x03(\tB\x04\x88\xb5\x18\vR\acommand\x12\x1c\n" +
-	"\x06within\x18\t \x01(\tB\x04\x88\xb5\x18\vR\x06within\x1a7\n" +
+	"\x06within\x18\t \x01(\tB\x04\x88\xb5\x18\vR\x06within\x12B\n" +
+	"\bcontexts\x18\n" +
+	" \x03(\v2 .orch.v1.BuildSpec.ContextsEntryB\x04\x88\xb5\x18\fR\bcontexts\x12\x16\n" +
+	"\x03ssh\x18\v \x03(\tB\x04\x88\xb5\x18\fR\x03ssh\x12#\n" +
+	"\n" +
+	"cache_from\x18\f \x03(\tB\x04\x88\xb5\x18\fR\tcacheFrom\x12\x1f\n" +
+	"\bcache_to\x18\r \x03(\tB\x04\x88\xb5\x18\fR\acacheTo\x1a7\n" +
 	"\tArgsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
+	"\rContextsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"U\n" +
 	"\vBuildSecret\x12\x14\n" +
@@ -4543,7 +4585,7 @@ func file_engine_api_spec_proto_rawDescGZIP() []byte {
 	return file_engine_api_spec_proto_rawDescData
 }
 
-var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_engine_api_spec_proto_goTypes = []any{
 	(*StackSpec)(nil),           // 0: orch.v1.StackSpec
 	(*NotifySpec)(nil),          // 1: orch.v1.NotifySpec
@@ -4594,18 +4636,19 @@ var file_engine_api_spec_proto_goTypes = []any{
 	nil,                         // 46: orch.v1.TaskSpec.UlimitsEntry
 	nil,                         // 47: orch.v1.TaskSpec.ExtraHostsEntry
 	nil,                         // 48: orch.v1.BuildSpec.ArgsEntry
-	nil,                         // 49: orch.v1.HealthCheck.HttpHeadersEntry
-	nil,                         // 50: orch.v1.Probe.MarginsEntry
-	nil,                         // 51: orch.v1.LogPolicy.OptionsEntry
-	nil,                         // 52: orch.v1.NetworkSpec.LabelsEntry
-	nil,                         // 53: orch.v1.VolumeSpec.OptionsEntry
-	(*durationpb.Duration)(nil), // 54: google.protobuf.Duration
-	(*Compression)(nil),         // 55: orch.v1.Compression
-	(*Sticky)(nil),              // 56: orch.v1.Sticky
-	(*TaskTls)(nil),             // 57: orch.v1.TaskTls
-	(*Cors)(nil),                // 58: orch.v1.Cors
-	(*ForwardAuth)(nil),         // 59: orch.v1.ForwardAuth
-	(*RateLimit)(nil),           // 60: orch.v1.RateLimit
+	nil,                         // 49: orch.v1.BuildSpec.ContextsEntry
+	nil,                         // 50: orch.v1.HealthCheck.HttpHeadersEntry
+	nil,                         // 51: orch.v1.Probe.MarginsEntry
+	nil,                         // 52: orch.v1.LogPolicy.OptionsEntry
+	nil,                         // 53: orch.v1.NetworkSpec.LabelsEntry
+	nil,                         // 54: orch.v1.VolumeSpec.OptionsEntry
+	(*durationpb.Duration)(nil), // 55: google.protobuf.Duration
+	(*Compression)(nil),         // 56: orch.v1.Compression
+	(*Sticky)(nil),              // 57: orch.v1.Sticky
+	(*TaskTls)(nil),             // 58: orch.v1.TaskTls
+	(*Cors)(nil),                // 59: orch.v1.Cors
+	(*ForwardAuth)(nil),         // 60: orch.v1.ForwardAuth
+	(*RateLimit)(nil),           // 61: orch.v1.RateLimit
 }
 var file_engine_api_spec_proto_depIdxs = []int32{
 	2,  // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
@@ -4615,7 +4658,7 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	32, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
 	37, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
 	1,  // 6: orch.v1.StackSpec.notify:type_name -> orch.v1.NotifySpec
-	54, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
+	55, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
 	6,  // 8: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
 	12, // 9: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
 	17, // 10: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
@@ -4625,29 +4668,29 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	20, // 14: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
 	38, // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
 	21, // 16: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
-	54, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
+	55, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
 	5,  // 18: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
 	4,  // 19: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
 	3,  // 20: orch.v1.ServiceSpec.autoscale:type_name -> orch.v1.AutoscaleSpec
 	39, // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
-	54, // 22: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
-	54, // 23: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
-	54, // 24: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
+	55, // 22: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
+	55, // 23: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
+	55, // 24: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
 	22, // 25: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
-	54, // 26: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
-	54, // 27: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
-	54, // 28: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
+	55, // 26: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
+	55, // 27: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
+	55, // 28: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
 	40, // 29: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
 	41, // 30: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
-	54, // 31: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
+	55, // 31: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
 	42, // 32: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
-	55, // 33: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
-	56, // 34: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
+	56, // 33: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
+	57, // 34: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
 	43, // 35: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
-	57, // 36: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
-	58, // 37: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
-	59, // 38: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
-	60, // 39: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
+	58, // 36: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
+	59, // 37: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
+	60, // 38: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
+	61, // 39: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
 	44, // 40: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
 	13, // 41: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
 	14, // 42: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
@@ -4655,8 +4698,8 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	15, // 44: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
 	15, // 45: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
 	16, // 46: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
-	54, // 47: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
-	54, // 48: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
+	55, // 47: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
+	55, // 48: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
 	45, // 49: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
 	46, // 50: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
 	23, // 51: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
@@ -4667,42 +4710,43 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	9,  // 56: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
 	48, // 57: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
 	8,  // 58: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
-	6,  // 59: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
-	54, // 60: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	54, // 61: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	54, // 62: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	54, // 63: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	49, // 64: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
-	54, // 65: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
-	54, // 66: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
-	54, // 67: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
-	54, // 68: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
-	54, // 69: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	54, // 70: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
-	54, // 71: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	54, // 72: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
-	54, // 73: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
-	54, // 74: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
-	54, // 75: orch.v1.Probe.window:type_name -> google.protobuf.Duration
-	50, // 76: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
-	51, // 77: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
-	52, // 78: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
-	53, // 79: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
-	26, // 80: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
-	54, // 81: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
-	27, // 82: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
-	54, // 83: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
-	54, // 84: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
-	54, // 85: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
-	29, // 86: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	30, // 87: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
-	34, // 88: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	36, // 89: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	90, // [90:90] is the sub-list for method output_type
-	90, // [90:90] is the sub-list for method input_type
-	90, // [90:90] is the sub-list for extension type_name
-	90, // [90:90] is the sub-list for extension extendee
-	0,  // [0:90] is the sub-list for field type_name
+	49, // 59: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
+	6,  // 60: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
+	55, // 61: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	55, // 62: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	55, // 63: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	55, // 64: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	50, // 65: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
+	55, // 66: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
+	55, // 67: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
+	55, // 68: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
+	55, // 69: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
+	55, // 70: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	55, // 71: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
+	55, // 72: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	55, // 73: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
+	55, // 74: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
+	55, // 75: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
+	55, // 76: orch.v1.Probe.window:type_name -> google.protobuf.Duration
+	51, // 77: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
+	52, // 78: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
+	53, // 79: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
+	54, // 80: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
+	26, // 81: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
+	55, // 82: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
+	27, // 83: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
+	55, // 84: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
+	55, // 85: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
+	55, // 86: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
+	29, // 87: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	30, // 88: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	34, // 89: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	36, // 90: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
+	91, // [91:91] is the sub-list for method output_type
+	91, // [91:91] is the sub-list for method input_type
+	91, // [91:91] is the sub-list for extension type_name
+	91, // [91:91] is the sub-list for extension extendee
+	0,  // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }
@@ -4719,7 +4763,7 @@ func file_engine_api_spec_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_spec_proto_rawDesc), len(file_engine_api_spec_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

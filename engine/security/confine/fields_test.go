@@ -59,7 +59,8 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 			"cap_drop shm_size read_only tty generation extra_hosts group_add dns_search stdin",
 	},
 	// Builds and the sources of secrets run on the operator's own machine.
-	"BuildSpec":     {harmless: "context dockerfile target args secrets platforms image command within"},
+	"BuildSpec": {harmless: "context dockerfile target args secrets platforms image command within " +
+		"contexts ssh cache_from cache_to"},
 	"BuildSecret":   {harmless: "id env file"},
 	"SecretSource":  {harmless: "env file command encrypted"},
 	"EncryptedFile": {harmless: "path digest key"}, // each stack has its own key
