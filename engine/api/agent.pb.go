@@ -957,8 +957,9 @@ type Assignment struct {
 	Run            uint64                 `protobuf:"varint,26,opt,name=run,proto3" json:"run,omitempty"`
 	// The time until Task.deadline. It is a duration, because the node's clock may differ from the leader's.
 	TimeLeft      *durationpb.Duration `protobuf:"bytes,27,opt,name=time_left,json=timeLeft,proto3" json:"time_left,omitempty"`
-	Console       bool                 `protobuf:"varint,28,opt,name=console,proto3" json:"console,omitempty"`                        // it starts when a tunnel brings its command, and ends with that tunnel
-	StopReason    string               `protobuf:"bytes,29,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"` // consoles only: why `desired` is STOP
+	Console       bool                 `protobuf:"varint,28,opt,name=console,proto3" json:"console,omitempty"`                           // it starts when a tunnel brings its command, and ends with that tunnel
+	StopReason    string               `protobuf:"bytes,29,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`    // consoles only: why `desired` is STOP
+	ImageRights   *ImageRights         `protobuf:"bytes,30,opt,name=image_rights,json=imageRights,proto3" json:"image_rights,omitempty"` // unset: it may run any image that its node has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1189,6 +1190,67 @@ func (x *Assignment) GetStopReason() string {
 	return ""
 }
 
+func (x *Assignment) GetImageRights() *ImageRights {
+	if x != nil {
+		return x.ImageRights
+	}
+	return nil
+}
+
+// ImageRights says which built images a task and its sidecars may run by a name instead of a build, if an operator who
+// is limited to stacks has deployed them.
+type ImageRights struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`     // of the images of that operator's stacks
+	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"` // that an operator without such a limit has chosen
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageRights) Reset() {
+	*x = ImageRights{}
+	mi := &file_engine_api_agent_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageRights) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageRights) ProtoMessage() {}
+
+func (x *ImageRights) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageRights.ProtoReflect.Descriptor instead.
+func (*ImageRights) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ImageRights) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+func (x *ImageRights) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // TaskNetwork is a network as one task joins it.
 type TaskNetwork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1204,7 +1266,7 @@ type TaskNetwork struct {
 
 func (x *TaskNetwork) Reset() {
 	*x = TaskNetwork{}
-	mi := &file_engine_api_agent_proto_msgTypes[10]
+	mi := &file_engine_api_agent_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1278,7 @@ func (x *TaskNetwork) String() string {
 func (*TaskNetwork) ProtoMessage() {}
 
 func (x *TaskNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[10]
+	mi := &file_engine_api_agent_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1291,7 @@ func (x *TaskNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskNetwork.ProtoReflect.Descriptor instead.
 func (*TaskNetwork) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TaskNetwork) GetSpec() *NetworkSpec {
@@ -1300,7 +1362,7 @@ type Endpoints struct {
 
 func (x *Endpoints) Reset() {
 	*x = Endpoints{}
-	mi := &file_engine_api_agent_proto_msgTypes[11]
+	mi := &file_engine_api_agent_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1374,7 @@ func (x *Endpoints) String() string {
 func (*Endpoints) ProtoMessage() {}
 
 func (x *Endpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[11]
+	mi := &file_engine_api_agent_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1387,7 @@ func (x *Endpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoints.ProtoReflect.Descriptor instead.
 func (*Endpoints) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Endpoints) GetFull() bool {
@@ -1445,7 +1507,7 @@ type KeptRows struct {
 
 func (x *KeptRows) Reset() {
 	*x = KeptRows{}
-	mi := &file_engine_api_agent_proto_msgTypes[12]
+	mi := &file_engine_api_agent_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1519,7 @@ func (x *KeptRows) String() string {
 func (*KeptRows) ProtoMessage() {}
 
 func (x *KeptRows) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[12]
+	mi := &file_engine_api_agent_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1532,7 @@ func (x *KeptRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptRows.ProtoReflect.Descriptor instead.
 func (*KeptRows) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeptRows) GetServices() []string {
@@ -1512,7 +1574,7 @@ type EndpointRouting struct {
 
 func (x *EndpointRouting) Reset() {
 	*x = EndpointRouting{}
-	mi := &file_engine_api_agent_proto_msgTypes[13]
+	mi := &file_engine_api_agent_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1586,7 @@ func (x *EndpointRouting) String() string {
 func (*EndpointRouting) ProtoMessage() {}
 
 func (x *EndpointRouting) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[13]
+	mi := &file_engine_api_agent_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1599,7 @@ func (x *EndpointRouting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointRouting.ProtoReflect.Descriptor instead.
 func (*EndpointRouting) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EndpointRouting) GetHttpPort() uint32 {
@@ -1618,7 +1680,7 @@ type EndpointNetwork struct {
 
 func (x *EndpointNetwork) Reset() {
 	*x = EndpointNetwork{}
-	mi := &file_engine_api_agent_proto_msgTypes[14]
+	mi := &file_engine_api_agent_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1630,7 +1692,7 @@ func (x *EndpointNetwork) String() string {
 func (*EndpointNetwork) ProtoMessage() {}
 
 func (x *EndpointNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[14]
+	mi := &file_engine_api_agent_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1643,7 +1705,7 @@ func (x *EndpointNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointNetwork.ProtoReflect.Descriptor instead.
 func (*EndpointNetwork) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EndpointNetwork) GetId() string {
@@ -1709,7 +1771,7 @@ type EndpointNode struct {
 
 func (x *EndpointNode) Reset() {
 	*x = EndpointNode{}
-	mi := &file_engine_api_agent_proto_msgTypes[15]
+	mi := &file_engine_api_agent_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1783,7 @@ func (x *EndpointNode) String() string {
 func (*EndpointNode) ProtoMessage() {}
 
 func (x *EndpointNode) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[15]
+	mi := &file_engine_api_agent_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1796,7 @@ func (x *EndpointNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointNode.ProtoReflect.Descriptor instead.
 func (*EndpointNode) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *EndpointNode) GetId() string {
@@ -1847,7 +1909,7 @@ type EndpointService struct {
 
 func (x *EndpointService) Reset() {
 	*x = EndpointService{}
-	mi := &file_engine_api_agent_proto_msgTypes[16]
+	mi := &file_engine_api_agent_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +1921,7 @@ func (x *EndpointService) String() string {
 func (*EndpointService) ProtoMessage() {}
 
 func (x *EndpointService) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[16]
+	mi := &file_engine_api_agent_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +1934,7 @@ func (x *EndpointService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointService.ProtoReflect.Descriptor instead.
 func (*EndpointService) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *EndpointService) GetId() string {
@@ -2014,7 +2076,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_engine_api_agent_proto_msgTypes[17]
+	mi := &file_engine_api_agent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2026,7 +2088,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[17]
+	mi := &file_engine_api_agent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2039,7 +2101,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Endpoint) GetTaskId() string {
@@ -2130,7 +2192,7 @@ type Followed struct {
 
 func (x *Followed) Reset() {
 	*x = Followed{}
-	mi := &file_engine_api_agent_proto_msgTypes[18]
+	mi := &file_engine_api_agent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2204,7 @@ func (x *Followed) String() string {
 func (*Followed) ProtoMessage() {}
 
 func (x *Followed) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[18]
+	mi := &file_engine_api_agent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2217,7 @@ func (x *Followed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Followed.ProtoReflect.Descriptor instead.
 func (*Followed) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Followed) GetEpoch() uint64 {
@@ -2199,7 +2261,7 @@ type Ask struct {
 
 func (x *Ask) Reset() {
 	*x = Ask{}
-	mi := &file_engine_api_agent_proto_msgTypes[19]
+	mi := &file_engine_api_agent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2211,7 +2273,7 @@ func (x *Ask) String() string {
 func (*Ask) ProtoMessage() {}
 
 func (x *Ask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[19]
+	mi := &file_engine_api_agent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2224,7 +2286,7 @@ func (x *Ask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ask.ProtoReflect.Descriptor instead.
 func (*Ask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Ask) GetId() string {
@@ -2476,7 +2538,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_engine_api_agent_proto_msgTypes[20]
+	mi := &file_engine_api_agent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2550,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[20]
+	mi := &file_engine_api_agent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2563,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Answer) GetId() string {
@@ -2607,7 +2669,7 @@ type AddressQuery struct {
 
 func (x *AddressQuery) Reset() {
 	*x = AddressQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[21]
+	mi := &file_engine_api_agent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2619,7 +2681,7 @@ func (x *AddressQuery) String() string {
 func (*AddressQuery) ProtoMessage() {}
 
 func (x *AddressQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[21]
+	mi := &file_engine_api_agent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2632,7 +2694,7 @@ func (x *AddressQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressQuery.ProtoReflect.Descriptor instead.
 func (*AddressQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AddressQuery) GetService() string {
@@ -2663,7 +2725,7 @@ type VolumeQuery struct {
 
 func (x *VolumeQuery) Reset() {
 	*x = VolumeQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[22]
+	mi := &file_engine_api_agent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2737,7 @@ func (x *VolumeQuery) String() string {
 func (*VolumeQuery) ProtoMessage() {}
 
 func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[22]
+	mi := &file_engine_api_agent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2750,7 @@ func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeQuery.ProtoReflect.Descriptor instead.
 func (*VolumeQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *VolumeQuery) GetRemove() string {
@@ -2743,7 +2805,7 @@ type HostVolume struct {
 
 func (x *HostVolume) Reset() {
 	*x = HostVolume{}
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +2817,7 @@ func (x *HostVolume) String() string {
 func (*HostVolume) ProtoMessage() {}
 
 func (x *HostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +2830,7 @@ func (x *HostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostVolume.ProtoReflect.Descriptor instead.
 func (*HostVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *HostVolume) GetId() string {
@@ -2860,7 +2922,7 @@ type VolumeOrders struct {
 
 func (x *VolumeOrders) Reset() {
 	*x = VolumeOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2872,7 +2934,7 @@ func (x *VolumeOrders) String() string {
 func (*VolumeOrders) ProtoMessage() {}
 
 func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2885,7 +2947,7 @@ func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOrders.ProtoReflect.Descriptor instead.
 func (*VolumeOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *VolumeOrders) GetIndex() uint64 {
@@ -2916,7 +2978,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2928,7 +2990,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2941,7 +3003,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *VolumeReport) GetIndex() uint64 {
@@ -2983,7 +3045,7 @@ type BackupOrders struct {
 
 func (x *BackupOrders) Reset() {
 	*x = BackupOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2995,7 +3057,7 @@ func (x *BackupOrders) String() string {
 func (*BackupOrders) ProtoMessage() {}
 
 func (x *BackupOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3008,7 +3070,7 @@ func (x *BackupOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrders.ProtoReflect.Descriptor instead.
 func (*BackupOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *BackupOrders) GetIndex() uint64 {
@@ -3043,7 +3105,7 @@ type BackupOrder struct {
 
 func (x *BackupOrder) Reset() {
 	*x = BackupOrder{}
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3055,7 +3117,7 @@ func (x *BackupOrder) String() string {
 func (*BackupOrder) ProtoMessage() {}
 
 func (x *BackupOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3068,7 +3130,7 @@ func (x *BackupOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrder.ProtoReflect.Descriptor instead.
 func (*BackupOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BackupOrder) GetRun() *BackupRun {
@@ -3145,7 +3207,7 @@ type ImageQuery struct {
 
 func (x *ImageQuery) Reset() {
 	*x = ImageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3219,7 @@ func (x *ImageQuery) String() string {
 func (*ImageQuery) ProtoMessage() {}
 
 func (x *ImageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3232,7 @@ func (x *ImageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageQuery.ProtoReflect.Descriptor instead.
 func (*ImageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ImageQuery) GetImage() string {
@@ -3230,7 +3292,7 @@ type ImageDigest struct {
 
 func (x *ImageDigest) Reset() {
 	*x = ImageDigest{}
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3242,7 +3304,7 @@ func (x *ImageDigest) String() string {
 func (*ImageDigest) ProtoMessage() {}
 
 func (x *ImageDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3255,7 +3317,7 @@ func (x *ImageDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageDigest.ProtoReflect.Descriptor instead.
 func (*ImageDigest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ImageDigest) GetDigest() string {
@@ -3313,7 +3375,7 @@ type TrafficQuery struct {
 
 func (x *TrafficQuery) Reset() {
 	*x = TrafficQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3325,7 +3387,7 @@ func (x *TrafficQuery) String() string {
 func (*TrafficQuery) ProtoMessage() {}
 
 func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3338,7 +3400,7 @@ func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficQuery.ProtoReflect.Descriptor instead.
 func (*TrafficQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TrafficQuery) GetService() string {
@@ -3385,7 +3447,7 @@ type TrafficCount struct {
 
 func (x *TrafficCount) Reset() {
 	*x = TrafficCount{}
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3397,7 +3459,7 @@ func (x *TrafficCount) String() string {
 func (*TrafficCount) ProtoMessage() {}
 
 func (x *TrafficCount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +3472,7 @@ func (x *TrafficCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficCount.ProtoReflect.Descriptor instead.
 func (*TrafficCount) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TrafficCount) GetRequests() uint64 {
@@ -3461,7 +3523,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3473,7 +3535,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3486,7 +3548,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UsageQuery) GetHistory() bool {
@@ -3523,7 +3585,7 @@ type UsageHistory struct {
 
 func (x *UsageHistory) Reset() {
 	*x = UsageHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3535,7 +3597,7 @@ func (x *UsageHistory) String() string {
 func (*UsageHistory) ProtoMessage() {}
 
 func (x *UsageHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3548,7 +3610,7 @@ func (x *UsageHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageHistory.ProtoReflect.Descriptor instead.
 func (*UsageHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UsageHistory) GetInterval() *durationpb.Duration {
@@ -3592,7 +3654,7 @@ type TrafficHistory struct {
 
 func (x *TrafficHistory) Reset() {
 	*x = TrafficHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3604,7 +3666,7 @@ func (x *TrafficHistory) String() string {
 func (*TrafficHistory) ProtoMessage() {}
 
 func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3617,7 +3679,7 @@ func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficHistory.ProtoReflect.Descriptor instead.
 func (*TrafficHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TrafficHistory) GetInterval() *durationpb.Duration {
@@ -3660,7 +3722,7 @@ type VersionTraffic struct {
 
 func (x *VersionTraffic) Reset() {
 	*x = VersionTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3672,7 +3734,7 @@ func (x *VersionTraffic) String() string {
 func (*VersionTraffic) ProtoMessage() {}
 
 func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3685,7 +3747,7 @@ func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionTraffic.ProtoReflect.Descriptor instead.
 func (*VersionTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *VersionTraffic) GetService() string {
@@ -3723,7 +3785,7 @@ type TrafficInterval struct {
 
 func (x *TrafficInterval) Reset() {
 	*x = TrafficInterval{}
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3735,7 +3797,7 @@ func (x *TrafficInterval) String() string {
 func (*TrafficInterval) ProtoMessage() {}
 
 func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3748,7 +3810,7 @@ func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficInterval.ProtoReflect.Descriptor instead.
 func (*TrafficInterval) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TrafficInterval) GetAge() uint32 {
@@ -3810,7 +3872,7 @@ type NodeUsage struct {
 
 func (x *NodeUsage) Reset() {
 	*x = NodeUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3822,7 +3884,7 @@ func (x *NodeUsage) String() string {
 func (*NodeUsage) ProtoMessage() {}
 
 func (x *NodeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3835,7 +3897,7 @@ func (x *NodeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUsage.ProtoReflect.Descriptor instead.
 func (*NodeUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *NodeUsage) GetTime() *timestamppb.Timestamp {
@@ -3946,7 +4008,7 @@ type TaskUsage struct {
 
 func (x *TaskUsage) Reset() {
 	*x = TaskUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3958,7 +4020,7 @@ func (x *TaskUsage) String() string {
 func (*TaskUsage) ProtoMessage() {}
 
 func (x *TaskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3971,7 +4033,7 @@ func (x *TaskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUsage.ProtoReflect.Descriptor instead.
 func (*TaskUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TaskUsage) GetTaskId() string {
@@ -4041,7 +4103,7 @@ type NetworkUsage struct {
 
 func (x *NetworkUsage) Reset() {
 	*x = NetworkUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4053,7 +4115,7 @@ func (x *NetworkUsage) String() string {
 func (*NetworkUsage) ProtoMessage() {}
 
 func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4066,7 +4128,7 @@ func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkUsage.ProtoReflect.Descriptor instead.
 func (*NetworkUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *NetworkUsage) GetReceived() uint64 {
@@ -4099,7 +4161,7 @@ type ServiceTraffic struct {
 
 func (x *ServiceTraffic) Reset() {
 	*x = ServiceTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4111,7 +4173,7 @@ func (x *ServiceTraffic) String() string {
 func (*ServiceTraffic) ProtoMessage() {}
 
 func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4124,7 +4186,7 @@ func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTraffic.ProtoReflect.Descriptor instead.
 func (*ServiceTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ServiceTraffic) GetService() string {
@@ -4182,7 +4244,7 @@ type RuntimeCalls struct {
 
 func (x *RuntimeCalls) Reset() {
 	*x = RuntimeCalls{}
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4194,7 +4256,7 @@ func (x *RuntimeCalls) String() string {
 func (*RuntimeCalls) ProtoMessage() {}
 
 func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4207,7 +4269,7 @@ func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeCalls.ProtoReflect.Descriptor instead.
 func (*RuntimeCalls) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RuntimeCalls) GetRuntime() string {
@@ -4248,7 +4310,7 @@ type CheckQuery struct {
 
 func (x *CheckQuery) Reset() {
 	*x = CheckQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4260,7 +4322,7 @@ func (x *CheckQuery) String() string {
 func (*CheckQuery) ProtoMessage() {}
 
 func (x *CheckQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4273,7 +4335,7 @@ func (x *CheckQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckQuery.ProtoReflect.Descriptor instead.
 func (*CheckQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CheckQuery) GetNow() *timestamppb.Timestamp {
@@ -4297,7 +4359,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4309,7 +4371,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4322,7 +4384,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Finding) GetNode() string {
@@ -4376,7 +4438,7 @@ type TaskFile struct {
 
 func (x *TaskFile) Reset() {
 	*x = TaskFile{}
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4388,7 +4450,7 @@ func (x *TaskFile) String() string {
 func (*TaskFile) ProtoMessage() {}
 
 func (x *TaskFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4401,7 +4463,7 @@ func (x *TaskFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFile.ProtoReflect.Descriptor instead.
 func (*TaskFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TaskFile) GetName() string {
@@ -4468,7 +4530,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4480,7 +4542,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4493,7 +4555,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExecRequest) GetId() string {
@@ -4538,7 +4600,7 @@ type ExecResult struct {
 
 func (x *ExecResult) Reset() {
 	*x = ExecResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4550,7 +4612,7 @@ func (x *ExecResult) String() string {
 func (*ExecResult) ProtoMessage() {}
 
 func (x *ExecResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4563,7 +4625,7 @@ func (x *ExecResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResult.ProtoReflect.Descriptor instead.
 func (*ExecResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExecResult) GetId() string {
@@ -4613,7 +4675,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4625,7 +4687,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4638,7 +4700,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LogRequest) GetSubscription() string {
@@ -4710,7 +4772,7 @@ type LogsQuery struct {
 
 func (x *LogsQuery) Reset() {
 	*x = LogsQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4722,7 +4784,7 @@ func (x *LogsQuery) String() string {
 func (*LogsQuery) ProtoMessage() {}
 
 func (x *LogsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4735,7 +4797,7 @@ func (x *LogsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuery.ProtoReflect.Descriptor instead.
 func (*LogsQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LogsQuery) GetOf() string {
@@ -4778,7 +4840,7 @@ type LoggedTask struct {
 
 func (x *LoggedTask) Reset() {
 	*x = LoggedTask{}
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4790,7 +4852,7 @@ func (x *LoggedTask) String() string {
 func (*LoggedTask) ProtoMessage() {}
 
 func (x *LoggedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4803,7 +4865,7 @@ func (x *LoggedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedTask.ProtoReflect.Descriptor instead.
 func (*LoggedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LoggedTask) GetId() string {
@@ -4839,7 +4901,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4851,7 +4913,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4864,7 +4926,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -4897,7 +4959,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4909,7 +4971,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4922,7 +4984,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -4946,7 +5008,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4958,7 +5020,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4971,7 +5033,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -5028,7 +5090,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5040,7 +5102,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5053,7 +5115,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -5092,7 +5154,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5104,7 +5166,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5117,7 +5179,7 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
@@ -5185,8 +5247,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12)\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x13.orch.v1.AssignmentR\x05tasks\x12\x18\n" +
 	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x1e\n" +
-	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\xf5\n" +
-	"\n" +
+	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\xb8\v\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
@@ -5222,7 +5283,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\ttime_left\x18\x1b \x01(\v2\x19.google.protobuf.DurationB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\btimeLeft\x12\x1e\n" +
 	"\aconsole\x18\x1c \x01(\bB\x04\x88\xb5\x18\fR\aconsole\x12%\n" +
 	"\vstop_reason\x18\x1d \x01(\tB\x04\x88\xb5\x18\fR\n" +
-	"stopReason\x1a9\n" +
+	"stopReason\x12A\n" +
+	"\fimage_rights\x18\x1e \x01(\v2\x14.orch.v1.ImageRightsB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vimageRights\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -5231,7 +5293,10 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a?\n" +
 	"\x11SecretValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"\x9d\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"I\n" +
+	"\vImageRights\x12\x1a\n" +
+	"\x03ids\x18\x01 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x03ids\x12\x1e\n" +
+	"\x05names\x18\x02 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x05names\"\x9d\x01\n" +
 	"\vTaskNetwork\x12(\n" +
 	"\x04spec\x18\x01 \x01(\v2\x14.orch.v1.NetworkSpecR\x04spec\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
@@ -5622,7 +5687,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -5634,225 +5699,227 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*Welcome)(nil),               // 7: orch.v1.Welcome
 	(*Assignments)(nil),           // 8: orch.v1.Assignments
 	(*Assignment)(nil),            // 9: orch.v1.Assignment
-	(*TaskNetwork)(nil),           // 10: orch.v1.TaskNetwork
-	(*Endpoints)(nil),             // 11: orch.v1.Endpoints
-	(*KeptRows)(nil),              // 12: orch.v1.KeptRows
-	(*EndpointRouting)(nil),       // 13: orch.v1.EndpointRouting
-	(*EndpointNetwork)(nil),       // 14: orch.v1.EndpointNetwork
-	(*EndpointNode)(nil),          // 15: orch.v1.EndpointNode
-	(*EndpointService)(nil),       // 16: orch.v1.EndpointService
-	(*Endpoint)(nil),              // 17: orch.v1.Endpoint
-	(*Followed)(nil),              // 18: orch.v1.Followed
-	(*Ask)(nil),                   // 19: orch.v1.Ask
-	(*Answer)(nil),                // 20: orch.v1.Answer
-	(*AddressQuery)(nil),          // 21: orch.v1.AddressQuery
-	(*VolumeQuery)(nil),           // 22: orch.v1.VolumeQuery
-	(*HostVolume)(nil),            // 23: orch.v1.HostVolume
-	(*VolumeOrders)(nil),          // 24: orch.v1.VolumeOrders
-	(*VolumeReport)(nil),          // 25: orch.v1.VolumeReport
-	(*BackupOrders)(nil),          // 26: orch.v1.BackupOrders
-	(*BackupOrder)(nil),           // 27: orch.v1.BackupOrder
-	(*ImageQuery)(nil),            // 28: orch.v1.ImageQuery
-	(*ImageDigest)(nil),           // 29: orch.v1.ImageDigest
-	(*TrafficQuery)(nil),          // 30: orch.v1.TrafficQuery
-	(*TrafficCount)(nil),          // 31: orch.v1.TrafficCount
-	(*UsageQuery)(nil),            // 32: orch.v1.UsageQuery
-	(*UsageHistory)(nil),          // 33: orch.v1.UsageHistory
-	(*TrafficHistory)(nil),        // 34: orch.v1.TrafficHistory
-	(*VersionTraffic)(nil),        // 35: orch.v1.VersionTraffic
-	(*TrafficInterval)(nil),       // 36: orch.v1.TrafficInterval
-	(*NodeUsage)(nil),             // 37: orch.v1.NodeUsage
-	(*TaskUsage)(nil),             // 38: orch.v1.TaskUsage
-	(*NetworkUsage)(nil),          // 39: orch.v1.NetworkUsage
-	(*ServiceTraffic)(nil),        // 40: orch.v1.ServiceTraffic
-	(*RuntimeCalls)(nil),          // 41: orch.v1.RuntimeCalls
-	(*CheckQuery)(nil),            // 42: orch.v1.CheckQuery
-	(*Finding)(nil),               // 43: orch.v1.Finding
-	(*TaskFile)(nil),              // 44: orch.v1.TaskFile
-	(*ExecRequest)(nil),           // 45: orch.v1.ExecRequest
-	(*ExecResult)(nil),            // 46: orch.v1.ExecResult
-	(*LogRequest)(nil),            // 47: orch.v1.LogRequest
-	(*LogsQuery)(nil),             // 48: orch.v1.LogsQuery
-	(*LoggedTask)(nil),            // 49: orch.v1.LoggedTask
-	(*LogFilter)(nil),             // 50: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 51: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 52: orch.v1.LogBatch
-	(*LogLine)(nil),               // 53: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 54: orch.v1.PublishLogsResponse
-	nil,                           // 55: orch.v1.Assignment.LabelsEntry
-	nil,                           // 56: orch.v1.Assignment.GenerationsEntry
-	nil,                           // 57: orch.v1.Assignment.SecretValuesEntry
-	nil,                           // 58: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 59: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 60: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 61: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 62: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 63: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 64: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 65: orch.v1.BackupReport
-	(*Wake)(nil),                  // 66: orch.v1.Wake
-	(*TaskStatus)(nil),            // 67: orch.v1.TaskStatus
-	(*Membership)(nil),            // 68: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 69: google.protobuf.Duration
-	(TaskDesired)(0),              // 70: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 71: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 72: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 73: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 74: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 75: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 76: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 77: orch.v1.Tracing
-	(*Maintenance)(nil),           // 78: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 79: orch.v1.RouteSpec
-	(*HostPort)(nil),              // 80: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 81: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 82: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 83: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 84: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 85: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 86: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 87: orch.v1.LoadQuery
-	(*VolumeWork)(nil),            // 88: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 89: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 90: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 91: orch.v1.LoadReport
-	(*Volume)(nil),                // 92: orch.v1.Volume
-	(*BackupRun)(nil),             // 93: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 94: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 95: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 96: orch.v1.HealthCheck
+	(*ImageRights)(nil),           // 10: orch.v1.ImageRights
+	(*TaskNetwork)(nil),           // 11: orch.v1.TaskNetwork
+	(*Endpoints)(nil),             // 12: orch.v1.Endpoints
+	(*KeptRows)(nil),              // 13: orch.v1.KeptRows
+	(*EndpointRouting)(nil),       // 14: orch.v1.EndpointRouting
+	(*EndpointNetwork)(nil),       // 15: orch.v1.EndpointNetwork
+	(*EndpointNode)(nil),          // 16: orch.v1.EndpointNode
+	(*EndpointService)(nil),       // 17: orch.v1.EndpointService
+	(*Endpoint)(nil),              // 18: orch.v1.Endpoint
+	(*Followed)(nil),              // 19: orch.v1.Followed
+	(*Ask)(nil),                   // 20: orch.v1.Ask
+	(*Answer)(nil),                // 21: orch.v1.Answer
+	(*AddressQuery)(nil),          // 22: orch.v1.AddressQuery
+	(*VolumeQuery)(nil),           // 23: orch.v1.VolumeQuery
+	(*HostVolume)(nil),            // 24: orch.v1.HostVolume
+	(*VolumeOrders)(nil),          // 25: orch.v1.VolumeOrders
+	(*VolumeReport)(nil),          // 26: orch.v1.VolumeReport
+	(*BackupOrders)(nil),          // 27: orch.v1.BackupOrders
+	(*BackupOrder)(nil),           // 28: orch.v1.BackupOrder
+	(*ImageQuery)(nil),            // 29: orch.v1.ImageQuery
+	(*ImageDigest)(nil),           // 30: orch.v1.ImageDigest
+	(*TrafficQuery)(nil),          // 31: orch.v1.TrafficQuery
+	(*TrafficCount)(nil),          // 32: orch.v1.TrafficCount
+	(*UsageQuery)(nil),            // 33: orch.v1.UsageQuery
+	(*UsageHistory)(nil),          // 34: orch.v1.UsageHistory
+	(*TrafficHistory)(nil),        // 35: orch.v1.TrafficHistory
+	(*VersionTraffic)(nil),        // 36: orch.v1.VersionTraffic
+	(*TrafficInterval)(nil),       // 37: orch.v1.TrafficInterval
+	(*NodeUsage)(nil),             // 38: orch.v1.NodeUsage
+	(*TaskUsage)(nil),             // 39: orch.v1.TaskUsage
+	(*NetworkUsage)(nil),          // 40: orch.v1.NetworkUsage
+	(*ServiceTraffic)(nil),        // 41: orch.v1.ServiceTraffic
+	(*RuntimeCalls)(nil),          // 42: orch.v1.RuntimeCalls
+	(*CheckQuery)(nil),            // 43: orch.v1.CheckQuery
+	(*Finding)(nil),               // 44: orch.v1.Finding
+	(*TaskFile)(nil),              // 45: orch.v1.TaskFile
+	(*ExecRequest)(nil),           // 46: orch.v1.ExecRequest
+	(*ExecResult)(nil),            // 47: orch.v1.ExecResult
+	(*LogRequest)(nil),            // 48: orch.v1.LogRequest
+	(*LogsQuery)(nil),             // 49: orch.v1.LogsQuery
+	(*LoggedTask)(nil),            // 50: orch.v1.LoggedTask
+	(*LogFilter)(nil),             // 51: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 52: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 53: orch.v1.LogBatch
+	(*LogLine)(nil),               // 54: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 55: orch.v1.PublishLogsResponse
+	nil,                           // 56: orch.v1.Assignment.LabelsEntry
+	nil,                           // 57: orch.v1.Assignment.GenerationsEntry
+	nil,                           // 58: orch.v1.Assignment.SecretValuesEntry
+	nil,                           // 59: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 60: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 61: orch.v1.EndpointService.ConfigsEntry
+	nil,                           // 62: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 63: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 64: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 65: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 66: orch.v1.BackupReport
+	(*Wake)(nil),                  // 67: orch.v1.Wake
+	(*TaskStatus)(nil),            // 68: orch.v1.TaskStatus
+	(*Membership)(nil),            // 69: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 70: google.protobuf.Duration
+	(TaskDesired)(0),              // 71: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 72: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 73: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 74: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 75: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 76: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 77: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 78: orch.v1.Tracing
+	(*Maintenance)(nil),           // 79: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 80: orch.v1.RouteSpec
+	(*HostPort)(nil),              // 81: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 82: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 83: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 84: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 85: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 86: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 87: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 88: orch.v1.LoadQuery
+	(*VolumeWork)(nil),            // 89: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 90: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 91: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 92: orch.v1.LoadReport
+	(*Volume)(nil),                // 93: orch.v1.Volume
+	(*BackupRun)(nil),             // 94: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 95: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 96: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 97: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	63,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	64,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
-	46,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
-	18,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
-	20,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
-	25,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	65,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	66,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	64,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	67,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	64,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	65,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	47,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
+	19,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
+	21,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
+	26,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
+	66,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	67,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	65,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	68,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	8,   // 15: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
-	47,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	51,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	48,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
+	52,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	68,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
-	45,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
-	19,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
-	11,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
-	24,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
+	69,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	46,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
+	20,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
+	12,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
+	25,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
-	26,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	69,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	27,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
+	70,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	70,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	71,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
-	44,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
-	10,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	72,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	55,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	73,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	74,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	74,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	67,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	56,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
-	57,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	74,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	69,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
-	75,  // 42: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
-	16,  // 43: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
-	17,  // 44: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
-	15,  // 45: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
-	14,  // 46: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
-	13,  // 47: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	76,  // 48: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
-	4,   // 49: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
-	12,  // 50: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	77,  // 51: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	78,  // 52: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	73,  // 53: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	58,  // 54: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	79,  // 55: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	59,  // 56: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	60,  // 57: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	80,  // 58: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	61,  // 59: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	62,  // 60: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	30,  // 61: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	42,  // 62: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	28,  // 63: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	22,  // 64: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	21,  // 65: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	81,  // 66: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	32,  // 67: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	82,  // 68: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	83,  // 69: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	84,  // 70: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	85,  // 71: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	86,  // 72: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	87,  // 73: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	48,  // 74: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
-	31,  // 75: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	43,  // 76: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	29,  // 77: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	23,  // 78: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	37,  // 79: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	88,  // 80: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	89,  // 81: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	90,  // 82: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	91,  // 83: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	49,  // 84: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	92,  // 85: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	74,  // 86: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	92,  // 87: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	23,  // 88: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	88,  // 89: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	27,  // 90: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	93,  // 91: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	94,  // 92: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 93: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 94: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	69,  // 95: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	95,  // 96: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	96,  // 97: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	69,  // 98: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	69,  // 99: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	74,  // 100: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	69,  // 101: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	74,  // 102: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	35,  // 103: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	36,  // 104: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	74,  // 105: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	38,  // 106: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	40,  // 107: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	33,  // 108: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	41,  // 109: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	34,  // 110: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	39,  // 111: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	33,  // 112: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	74,  // 113: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	69,  // 114: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	74,  // 115: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	50,  // 116: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	74,  // 117: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	74,  // 118: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	53,  // 119: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	74,  // 120: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 121: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	52,  // 122: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 123: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	54,  // 124: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	123, // [123:125] is the sub-list for method output_type
-	121, // [121:123] is the sub-list for method input_type
-	121, // [121:121] is the sub-list for extension type_name
-	121, // [121:121] is the sub-list for extension extendee
-	0,   // [0:121] is the sub-list for field type_name
+	71,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	72,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	45,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
+	11,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
+	73,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	56,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	74,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	75,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	75,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	57,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
+	58,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
+	75,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	70,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	10,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
+	76,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	17,  // 44: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
+	18,  // 45: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
+	16,  // 46: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
+	15,  // 47: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
+	14,  // 48: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
+	77,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	4,   // 50: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
+	13,  // 51: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
+	78,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	79,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	74,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	59,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	80,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	60,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	61,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	81,  // 59: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	62,  // 60: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	63,  // 61: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	31,  // 62: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	43,  // 63: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	29,  // 64: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	23,  // 65: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	22,  // 66: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	82,  // 67: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	33,  // 68: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	83,  // 69: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	84,  // 70: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	85,  // 71: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	86,  // 72: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	87,  // 73: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	88,  // 74: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	49,  // 75: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	32,  // 76: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	44,  // 77: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	30,  // 78: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	24,  // 79: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	38,  // 80: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	89,  // 81: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	90,  // 82: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	91,  // 83: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	92,  // 84: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	50,  // 85: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	93,  // 86: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	75,  // 87: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	93,  // 88: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	24,  // 89: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	89,  // 90: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	28,  // 91: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	94,  // 92: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	95,  // 93: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 94: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 95: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	70,  // 96: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	96,  // 97: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	97,  // 98: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	70,  // 99: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	70,  // 100: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	75,  // 101: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	70,  // 102: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	75,  // 103: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	36,  // 104: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	37,  // 105: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	75,  // 106: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	39,  // 107: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	41,  // 108: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	34,  // 109: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	42,  // 110: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	35,  // 111: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	40,  // 112: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	34,  // 113: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	75,  // 114: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	70,  // 115: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	75,  // 116: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	51,  // 117: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	75,  // 118: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	75,  // 119: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	54,  // 120: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	75,  // 121: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 122: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	53,  // 123: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 124: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	55,  // 125: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	124, // [124:126] is the sub-list for method output_type
+	122, // [122:124] is the sub-list for method input_type
+	122, // [122:122] is the sub-list for extension type_name
+	122, // [122:122] is the sub-list for extension extendee
+	0,   // [0:122] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -5900,7 +5967,7 @@ func file_engine_api_agent_proto_init() {
 		(*EngineMessage_Recall)(nil),
 		(*EngineMessage_Backups)(nil),
 	}
-	file_engine_api_agent_proto_msgTypes[19].OneofWrappers = []any{
+	file_engine_api_agent_proto_msgTypes[20].OneofWrappers = []any{
 		(*Ask_Traffic)(nil),
 		(*Ask_Check)(nil),
 		(*Ask_Image)(nil),
@@ -5916,14 +5983,14 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Load)(nil),
 		(*Ask_Logs)(nil),
 	}
-	file_engine_api_agent_proto_msgTypes[23].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   63,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
