@@ -92,12 +92,14 @@ type Observed struct {
 	Phase     Phase
 	RuntimeID string // container id, or pid
 	ImageID   string // of a container: the first 12 digits, as Docker shows it
-	Address   string // at which the node reaches the task: "172.18.0.3" or "127.0.0.1"
-	Namespace string // path of its network namespace; empty: that of the host
-	StartedAt time.Time
-	EndedAt   time.Time
-	ExitCode  int    // -1: unknown
-	Error     string // more than the exit code: "killed: out of memory (limit 64 MiB)"
+	// ImageContent is TaskStatus.image_content.
+	ImageContent uint64
+	Address      string // at which the node reaches the task: "172.18.0.3" or "127.0.0.1"
+	Namespace    string // path of its network namespace; empty: that of the host
+	StartedAt    time.Time
+	EndedAt      time.Time
+	ExitCode     int    // -1: unknown
+	Error        string // more than the exit code: "killed: out of memory (limit 64 MiB)"
 	// What the image of a container declares: its health check, or nil; and the paths where it keeps data and nothing
 	// is mounted, so that the data is deleted with the container.
 	Health    *api.HealthCheck

@@ -139,7 +139,7 @@ func (a *actor) running(seen task.Observed, adopted bool) {
 	a.mu.Unlock()
 	a.update(func(s *api.TaskStatus) {
 		s.RuntimeId, s.ImageId, s.Address, s.Adopted = seen.RuntimeID, seen.ImageID, seen.Address, adopted
-		s.StartedAt, s.HostFaultSince = timestamppb.New(seen.StartedAt), nil
+		s.StartedAt, s.HostFaultSince, s.ImageContent = timestamppb.New(seen.StartedAt), nil, seen.ImageContent
 		check, tried := a.t.Readiness(seen), s.ImageHealth != nil
 		if s.ImageVolumes, s.ImageHealth = seen.Unmounted, nil; check != a.t.Spec.Health {
 			s.ImageHealth = check

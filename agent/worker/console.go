@@ -139,6 +139,7 @@ func (a *actor) runConsole(ctx context.Context, r *consoleRequest) (exit int, er
 		a.update(func(s *api.TaskStatus) {
 			s.State, s.StartedAt = api.TaskState_TASK_STATE_RUNNING, timestamppb.New(seen.StartedAt)
 			s.RuntimeId, s.ImageId, s.Address = seen.RuntimeID, seen.ImageID, seen.Address
+			s.ImageContent = seen.ImageContent
 		})
 	})
 }

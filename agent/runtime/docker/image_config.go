@@ -2,6 +2,8 @@ package docker
 
 import (
 	"cmp"
+	"fmt"
+	"hash/fnv"
 	"maps"
 	"path"
 	"slices"
@@ -19,6 +21,7 @@ type declared struct {
 	user    string
 	health  *api.HealthCheck // nil: none
 	volumes []string         // paths, sorted
+	content uint64           // see contentOf
 }
 
 func declaredBy(i image.InspectResponse) declared {
@@ -27,8 +30,16 @@ func declaredBy(i image.InspectResponse) declared {
 	}
 	return declared{
 		user: i.Config.User, health: healthOf(i.Config.Healthcheck),
-		volumes: slices.Sorted(maps.Keys(i.Config.Volumes)),
+		volumes: slices.Sorted(maps.Keys(i.Config.Volumes)), content: contentOf(i),
 	}
+}
+
+// contentOf returns TaskStatus.image_content. Docker's id is the digest of an image's configuration in one store and of
+// its manifest in the other. Agents of all versions must agree on this hash.
+func contentOf(i image.InspectResponse) uint64 {
+	h, c := fnv.New64a(), i.Config
+	fmt.Fprintf(h, "%q", [][]string{i.RootFS.Layers, c.Entrypoint, c.Cmd, c.Env, {c.User, c.WorkingDir}})
+	return h.Sum64()
 }
 
 // startInterval is the longest pause between two checks of a starting container whose image doesn't say how long it

@@ -153,7 +153,7 @@ func (r *Runtime) Inspect(ctx context.Context, id string) (task.Observed, error)
 	if err != nil {
 		return task.Observed{}, fmt.Errorf("cannot inspect the image of task %q: %w", id, err)
 	}
-	o.Health = is.health
+	o.Health, o.ImageContent = is.health, is.content
 	if o.Phase == task.Running && info.HostConfig.NetworkMode.IsContainer() {
 		keeper, err := r.docker.ContainerInspect(ctx, info.HostConfig.NetworkMode.ConnectedContainer())
 		if err != nil && !absent(err) {

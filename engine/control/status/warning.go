@@ -70,10 +70,10 @@ func (s *summary) unbuilt() string {
 // different nodes, which happens to images that are in no registry.
 func (s *summary) mixed() string {
 	image := s.svc.Spec.GetTask().GetImage()
-	if image != spec.Tag(image) {
+	if image != spec.Tag(image) || len(s.svc.Spec.GetTask().GetImages()) > 0 { // the release names exact content
 		return ""
 	}
-	on, arch := map[string][]string{}, map[string]string{}
+	on, arch := map[string][]string{}, map[string]*api.TaskStatus{}
 	differ := false
 	for _, t := range s.view.TasksOf(s.svc.Id) {
 		n, id := s.node(t.NodeId), t.Status.GetImageId()
@@ -83,8 +83,8 @@ func (s *summary) mixed() string {
 		on[id] = append(on[id], n.Name)
 		// An image has a different id for each architecture.
 		a := n.GetFacts().GetArch()
-		differ = differ || arch[a] != "" && arch[a] != id
-		arch[a] = id
+		differ = differ || arch[a] != nil && !isSameImage(arch[a], t.Status)
+		arch[a] = t.Status
 	}
 	if !differ {
 		return ""
@@ -97,4 +97,9 @@ func (s *summary) mixed() string {
 	slices.Sort(all)
 	return fmt.Sprintf("its tasks run different images named %s: %s; push it to a registry, or load the same one "+
 		"on each node and run `orch service restart %s`", image, strings.Join(all, "; "), s.svc.Id)
+}
+
+// isSameImage reports whether two tasks run one image, which has a different id in each of Docker's image stores.
+func isSameImage(a, b *api.TaskStatus) bool {
+	return a.ImageId == b.ImageId || a.ImageContent != 0 && a.ImageContent == b.ImageContent
 }

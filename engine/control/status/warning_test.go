@@ -41,13 +41,18 @@ func TestDifferentImagesOfOneName(t *testing.T) {
 	const pinned = "v1@sha256:0123"
 	for name, c := range map[string]struct {
 		image string
-		arch  string // of the second node
-		ids   [2]string
+		arch  string    // of the second node
+		ids   [2]string // a third character is the image's content
 		want  string
 	}{
 		"the same": {"v1", "amd64", [2]string{"1a", "1a"}, ""},
 		"different": {"v1", "amd64", [2]string{"1a", "2b"}, "its tasks run different images named v1: 1a on a; " +
 			"2b on b; push it to a registry, or load the same one on each node and run `orch service restart app/web`"},
+		"different content": {"v1", "amd64", [2]string{"1ax", "2by"}, "its tasks run different images named v1: " +
+			"1a on a; 2b on b; push it to a registry, or load the same one on each node and run " +
+			"`orch service restart app/web`"},
+		"different stores":     {"v1", "amd64", [2]string{"1ax", "2bx"}, ""},
+		"during an upgrade":    {"v1", "amd64", [2]string{"1ax", "1a"}, ""},
 		"other architectures":  {"v1", "arm64", [2]string{"1a", "2b"}, ""},
 		"a digest says enough": {pinned, "amd64", [2]string{"1a", "2b"}, ""},
 		"an older agent":       {"v1", "amd64", [2]string{"1a", ""}, ""},
@@ -70,7 +75,9 @@ func TestDifferentImagesOfOneName(t *testing.T) {
 			}
 			for _, task := range w.State.View().TasksOf("app/web") {
 				st := proto.CloneOf(task.Status)
-				st.ImageId = c.ids[task.NodeId[0]-'a']
+				if st.ImageId = c.ids[task.NodeId[0]-'a']; len(st.ImageId) > 2 {
+					st.ImageId, st.ImageContent = st.ImageId[:2], uint64(st.ImageId[2])
+				}
 				reports := &api.Reports{Reports: []*api.ReportStatus{
 					{NodeId: task.NodeId, Statuses: []*api.TaskStatus{st}},
 				}}
