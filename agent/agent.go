@@ -102,6 +102,8 @@ func New(cfg Config) (*Agent, error) {
 	})
 	own := docker.Config{Cluster: cfg.Cluster, Node: cfg.Name, Engines: a.engines, Logger: cfg.Logger}
 	own.Ledger = clean.Open(filepath.Join(cfg.Dir, "images.json"), cfg.Logger)
+	a.cleaner = &clean.Cleaner{Ledger: own.Ledger, Kept: a.keptImages, Logger: cfg.Logger}
+	own.MakeRoom = a.cleaner.MakeRoom
 	if n := a.plane.Networks(); n != nil {
 		own.Plane = n
 	}
@@ -112,7 +114,6 @@ func New(cfg Config) (*Agent, error) {
 	a.images = image.NewBackground(image.BackgroundConfig{
 		Engines: a.engines, Runtime: a.docker, Dir: cfg.Dir, Logger: cfg.Logger,
 	})
-	a.cleaner = &clean.Cleaner{Ledger: own.Ledger, Docker: a.docker, Kept: a.keptImages, Logger: cfg.Logger}
 	if a.process, err = newProcessRuntime(cfg); err != nil {
 		return nil, err
 	}
@@ -131,6 +132,7 @@ func New(cfg Config) (*Agent, error) {
 		Local: a.local, ServiceAddress: a.plane.Inside, AccessLog: a.plane.AccessLog, Logger: cfg.Logger,
 		Watchdog: newWatchdog(cfg), Archive: a.archive, DeadlineDir: filepath.Join(cfg.Dir, "deadlines"),
 	})
+	a.cleaner.Docker, a.cleaner.Tasks = a.docker, a.worker
 	a.plane.Autoscaled = a.keep
 	a.transfers = transfer.New(transfer.Config{
 		NodeID: cfg.NodeID, Dir: filepath.Join(cfg.Dir, "transfer"), Keeper: a.volumes, Running: a.worker.Running,

@@ -59,7 +59,7 @@ func until(ctx, other context.Context, grace time.Duration) (context.Context, co
 
 // expectLog records that the runtime holds, or is about to hold, the log of the actor's task.
 func (a *actor) expectLog() {
-	if task.IsHolder(a.t.ID) || a.t.Console || a.t.Spec.GetLog().GetDriver() == "none" {
+	if !a.hasLog(a.t.ID) {
 		return
 	}
 	if err := a.w.Archive.Expect(a.logged); err != nil {

@@ -164,3 +164,32 @@ func TestALogThatIsDeletedBeforeItsTurnIsReported(t *testing.T) {
 		require.Equal(r, "logs of task "+main+": the log has just been deleted from the archive", problems)
 	})
 }
+
+func TestAnEndedTaskCanDoWithoutItsContainers(t *testing.T) {
+	archiving(t, func(r *rig) {
+		r.w.Archive.Resize(0)
+		assigned := as(main, createdAt(1), with("logs after alone"))
+		r.assign(true, assigned)
+		r.write(main, 0, "main")
+		r.write(main+"/logs", 0, " first")
+		r.rt.exit(main+"/logs", 1)
+		r.settle(time.Minute)
+		require.False(r, r.w.HasEnded(main) || r.w.HasEnded(main+"/logs"))
+		r.rt.exit(main, 3)
+		r.settle(time.Minute)
+		for _, id := range []string{main, main + "/logs", main + "/logs#2"} {
+			require.True(r, r.w.HasEnded(id))
+			require.NoError(r, r.w.HoldLog(r.Context(), id))
+			require.NoError(r, r.rt.Remove(r.Context(), id))
+		}
+		assigned.Status = r.known[main]
+		require.EqualValues(r, 3, assigned.Status.ExitCode)
+		r.begin()
+		r.assign(true, assigned)
+		require.Empty(r, r.w.All(), "the engine's status stays")
+		require.Empty(r, r.rt.things)
+		require.ElementsMatch(r, []string{"main", "/logs first"}, r.logOf(1, false))
+		r.removeMain()
+		require.Empty(r, r.w.Archive.AllExpected())
+	})
+}

@@ -49,7 +49,8 @@ type Runtime interface {
 	// Signal sends a signal, such as "SIGHUP", to the first process of a running task.
 	Signal(ctx context.Context, id, signal string) error
 	// Logs passes the task's lines to emit, oldest first, until the log ends (with
-	// Follow: until the task has ended) or emit fails.
+	// Follow: until the task has ended) or emit fails. The error is
+	// errors.ErrUnsupported if the log can never be read.
 	Logs(ctx context.Context, id string, opt task.LogOptions, emit func(task.Line) error) error
 	// Prune removes the networks of all stacks that keep doesn't contain, and with volumes
 	// also their volumes with on_remove = "delete". keep has the stacks whose networks and

@@ -2,7 +2,8 @@
 //
 // A Ledger says which images those are. One is kept while a container uses it, or a stack's current or previous release
 // does. Any other is removed after a week, or earlier while the disk is full. When in doubt, as without an answer from
-// the leader, nothing is removed. All methods may be called concurrently.
+// the leader, nothing is removed. The containers of ended tasks don't keep an image, but are removed with it. All
+// methods may be called concurrently.
 package clean
 
 import (
@@ -11,12 +12,14 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/agent/image"
 	"orch/engine/api"
+	"orch/internal/locks"
 	"orch/internal/wake"
 )
 
@@ -27,8 +30,18 @@ type Docker interface {
 	// RemoveImage removes references to an image, or without any, the unnamed image itself. It first blocks loads and
 	// pulls of these references, and then returns ErrInUse unless isUnused returns true.
 	RemoveImage(ctx context.Context, id string, names []string, isUnused func() bool) error
-	// DiskUse returns the fraction of Docker's disk that is in use, or 0 if that disk is not on this host.
+	// RemoveStopped removes a container unless it is gone. It returns ErrInUse if it runs.
+	RemoveStopped(context.Context, Container) error
+	// DiskUse returns the fraction that is in use of the fullest disk with images, or 0 if none is on this host.
 	DiskUse(context.Context) (float64, error)
+}
+
+// Tasks are the node's tasks and their sidecars, by id.
+type Tasks interface {
+	// HasEnded reports whether a task's container is only needed for its log.
+	HasEnded(id string) bool
+	// HoldLog keeps an ended task's log readable without its container.
+	HoldLog(ctx context.Context, id string) error
 }
 
 // ErrInUse means that an image was needed again just before its removal.
@@ -38,8 +51,12 @@ var ErrInUse = errors.New("the image is in use")
 type Cleaner struct {
 	Ledger *Ledger
 	Docker Docker
+	Tasks  Tasks
 	Kept   func(context.Context) (*api.ListKeptImagesResponse, error) // asks the leader
 	Logger *slog.Logger
+
+	removing  locks.Set                 // by Docker's id of an image
+	removedAt atomic.Pointer[time.Time] // of the latest removal
 }
 
 const (
@@ -67,39 +84,11 @@ func (c *Cleaner) Run(ctx context.Context) {
 				continue
 			}
 		}
-		if err := c.pass(ctx); err != nil && ctx.Err() == nil {
+		if err := c.pass(ctx, c.Docker.DiskUse); err != nil && ctx.Err() == nil {
 			c.Logger.Warn("cannot remove unused images", "error", err)
 		}
 		wake.Sleep(ctx, passPause)
 	}
-}
-
-// pass removes the images that are due.
-func (c *Cleaner) pass(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, passTimeout)
-	defer cancel()
-	defer c.Ledger.save()
-	all, neighbor, err := c.survey(ctx)
-	if err != nil || len(all) == 0 {
-		return err
-	}
-	var failed []error
-	for ctx.Err() == nil {
-		use, err := c.Docker.DiskUse(ctx) // if it fails, the age still counts
-		i := next(all, time.Now(), use)
-		if i < 0 {
-			return errors.Join(append(failed, err)...)
-		}
-		if neighbor != "" {
-			return fmt.Errorf("cluster %s also runs containers in this Docker, and its releases may need the images; "+
-				"`orch image prune` removes them anyway", neighbor)
-		}
-		if err := c.remove(ctx, all[i]); err != nil && !errors.Is(err, ErrInUse) {
-			failed = append(failed, fmt.Errorf("image %s: %w", all[i].Key, err))
-		}
-		all = slices.Delete(all, i, i+1)
-	}
-	return ctx.Err()
 }
 
 // Answer lists the images, and removes those that the query names unless they are kept.
@@ -140,6 +129,10 @@ func (c *Cleaner) survey(ctx context.Context) (all []candidate, neighbor string,
 	if err != nil {
 		return nil, "", err
 	}
+	isNeeded := func(stopped Container) bool { return !c.Tasks.HasEnded(stopped.Task) }
+	for i, one := range images {
+		images[i].HasContainer = one.HasContainer || slices.ContainsFunc(one.Stopped, isNeeded)
+	}
 	all, gone := match(entries, images, nil)
 	for _, e := range gone {
 		c.Ledger.forget(e)
@@ -170,14 +163,4 @@ func namesOf(kept *api.ListKeptImagesResponse) map[string]bool {
 		names[Name(ref)] = true
 	}
 	return names
-}
-
-func (c *Cleaner) remove(ctx context.Context, one candidate) error {
-	isUnused := func() bool { return c.Ledger.isUnusedSince(one.Entry) }
-	if err := c.Docker.RemoveImage(ctx, one.image.ID, one.ownNames(), isUnused); err != nil {
-		return err
-	}
-	c.Ledger.forget(one.Entry)
-	c.Logger.Info("removed an unused image", "image", one.Key)
-	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
@@ -81,6 +82,7 @@ type node struct {
 	neighbor    string
 	calls       int
 	whileAsking func() error
+	held        []string // tasks
 }
 
 func (n *node) Images(context.Context) ([]Image, string, error) {
@@ -93,6 +95,23 @@ func (n *node) RemoveImage(_ context.Context, id string, _ []string, isUnused fu
 		return ErrInUse
 	}
 	n.images = slices.DeleteFunc(n.images, func(i Image) bool { return i.ID == id })
+	return nil
+}
+
+func (n *node) HasEnded(id string) bool { return id != "unreported" }
+
+func (n *node) HoldLog(_ context.Context, id string) error {
+	if id == "unreadable" {
+		return errors.New("no")
+	}
+	n.held = append(n.held, id)
+	return nil
+}
+
+func (n *node) RemoveStopped(_ context.Context, c Container) error {
+	if !slices.Contains(n.held, c.Task) {
+		panic("a log is lost")
+	}
 	return nil
 }
 
@@ -117,6 +136,18 @@ func TestRun(t *testing.T) {
 		{"a full disk", func(n *node) { n.isSmall = true }, time.Minute, "ad"},
 		{"a shared Docker", func(n *node) { n.neighbor = "other" }, 2 * week, "abcd"},
 		{"no leader", func(n *node) { n.whileAsking = func() error { return errors.New("no") } }, 2 * week, "abcd"},
+		{"stopped containers", func(n *node) {
+			for i, id := range []string{"ended", "ended", "unreported", "unreadable"} {
+				n.images[i].Stopped = []Container{{Task: id}}
+			}
+		}, 2 * week, "acd"},
+		{"two pulls find no space", func(n *node) {
+			for _, began := range []time.Duration{0, 0, time.Second} {
+				hasRemoved, err := n.MakeRoom(context.Background(), time.Now().Add(began))
+				assert.NoError(t, err)
+				assert.Equal(t, began == 0, hasRemoved)
+			}
+		}, time.Minute, "a"},
 		{"a task arrives", func(n *node) {
 			n.isSmall, n.whileAsking = true, func() error { n.Ledger.Use(image.Tag("b")); return nil }
 		}, time.Minute, "ab"},
@@ -125,7 +156,7 @@ func TestRun(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				file, log := filepath.Join(t.TempDir(), "images.json"), slog.New(slog.DiscardHandler)
 				n := &node{whileAsking: func() error { return nil }}
-				n.Cleaner = Cleaner{Ledger: Open(file, log), Docker: n, Logger: log}
+				n.Cleaner = Cleaner{Ledger: Open(file, log), Docker: n, Tasks: n, Logger: log}
 				n.Kept = func(context.Context) (*api.ListKeptImagesResponse, error) {
 					n.calls++
 					return &api.ListKeptImagesResponse{Ids: []string{"a"}}, n.whileAsking()

@@ -33,10 +33,14 @@ func (e Entry) isSame(other Entry) bool {
 // Image is an image in Docker.
 type Image struct {
 	ID           string
-	Names        []string // its tags and digests, as Name returns them
-	Size         uint64   // bytes
-	HasContainer bool     // of anyone, running or not
+	Names        []string    // its tags and digests, as Name returns them
+	Size         uint64      // bytes
+	HasContainer bool        // that must stay, because it runs or is someone else's
+	Stopped      []Container // those of this cluster's tasks that don't run
 }
+
+// Container is the container of a task or of a sidecar's run.
+type Container struct{ ID, Task string }
 
 // Name returns the one reference under which Docker lists what ref names: "nginx:latest" or "nginx@sha256:...".
 func Name(ref string) string {

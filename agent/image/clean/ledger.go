@@ -62,6 +62,13 @@ func (l *Ledger) Pulled(ref, id string, names []string, isNew bool) {
 	l.add(e, isNew)
 }
 
+// Owns reports whether orch has created a reference to the pulled image with Docker's id.
+func (l *Ledger) Owns(id, ref string) bool {
+	return l != nil && slices.ContainsFunc(l.list(), func(e Entry) bool {
+		return e.ID == id && slices.Contains(e.Names, Name(ref))
+	})
+}
+
 func (l *Ledger) add(e Entry, isNew bool) {
 	if l == nil {
 		return

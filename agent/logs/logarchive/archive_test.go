@@ -266,3 +266,21 @@ func TestOnlyANewSizeWakesTheArchive(t *testing.T) {
 		}
 	})
 }
+
+func TestAHeldLogStaysUntilItsTaskIsForgotten(t *testing.T) {
+	r := newRig(t)
+	require.NoError(t, r.save(attempt(1), requests(3)))
+	require.NoError(t, r.Hold(t.Context(), attempt(1), requests(0)))
+	r.free.Store(1 << 20)
+	require.NoError(t, r.Hold(t.Context(), attempt(2), requests(3)))
+	require.ErrorContains(t, r.Hold(t.Context(), attempt(3), requests(1e6)), "nearly full")
+	for n := 1; n <= 2; n++ {
+		r.restart()
+		require.ErrorContains(t, r.save(attempt(4), requests(1)), "nearly full") // it deletes what it may
+		require.Len(t, r.files(), 3-n)
+		lines, err := r.read(n, task.LogOptions{Tail: -1})
+		require.NoError(t, err)
+		require.Len(t, lines, 3)
+		r.Forget(attempt(n).Key)
+	}
+}

@@ -30,7 +30,7 @@ const (
 	maxLine    = 1 << 20   // bytes; longer lines are split
 )
 
-// Log describes an archived log. It never changes.
+// Log describes an archived log. Only IsHeld changes.
 type Log struct {
 	Task
 	Saved int64 `json:"saved"`
@@ -40,6 +40,8 @@ type Log struct {
 	To   int64 `json:"to"`
 	// IsCut is set if only the last lines were saved.
 	IsCut bool `json:"cut"`
+	// IsHeld is set by Hold, and guarded by the archive's mutex.
+	IsHeld bool `json:"held,omitempty"`
 
 	size  uint64    // on the disk
 	added time.Time // by this process, on the monotonic clock

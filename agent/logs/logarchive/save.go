@@ -38,15 +38,33 @@ func (a *Archive) Save(ctx context.Context, t Task, from Source, tail int) error
 	if d, err := a.cfg.Disk(); err != nil || d.Free < reserve(d) {
 		return cmp.Or(err, errDiskFull)
 	}
+	return a.write(ctx, &Log{Task: t}, from, tail, a.checkRoom)
+}
+
+// checkRoom returns why a new log may not grow to a size. It may borrow half of the disk's reserve, because older logs
+// are only deleted for a log that is complete.
+func (a *Archive) checkRoom(size uint64) error {
+	if size > a.size.Load()/4 { // one log must not evict all others
+		return errTooLarge
+	}
+	if d, err := a.cfg.Disk(); err != nil || d.Free < reserve(d)/2 {
+		return cmp.Or(err, errDiskFull)
+	}
+	return nil
+}
+
+// write copies a log into the archive, and completes l.
+func (a *Archive) write(ctx context.Context, l *Log, from Source, tail int, checkRoom func(size uint64) error) error {
 	f, err := os.CreateTemp(a.cfg.Dir, "*"+unfinished)
 	if err != nil {
 		return err
 	}
 	defer a.remove(f.Name())
 	defer f.Close()
-	l, out := &Log{Task: t, Saved: a.cfg.Now().UnixNano()}, &boundedFile{a: a, f: f}
+	l.Saved = a.cfg.Now().UnixNano()
+	out := &boundedFile{f: f, checkRoom: checkRoom}
 	err = writeLines(ctx, out, l, func(emit func(task.Line) error) error {
-		return from.Logs(ctx, t.ID, task.LogOptions{Tail: tail, MaxLine: maxLine}, emit)
+		return from.Logs(ctx, l.ID, task.LogOptions{Tail: tail, MaxLine: maxLine}, emit)
 	})
 	if err != nil {
 		return err
@@ -66,7 +84,11 @@ func (a *Archive) Save(ctx context.Context, t Task, from Source, tail int) error
 func (a *Archive) commit(path string, l *Log) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if t, _ := a.Expected(l.ID); t.Key != l.Key || a.find(l.Key) != nil {
+	saved := a.find(l.Key)
+	if saved != nil && l.IsHeld {
+		return a.markHeld(saved)
+	}
+	if t, _ := a.Expected(l.ID); t.Key != l.Key || saved != nil {
 		return nil
 	}
 	if err := os.Rename(path, a.path(l.Key)); err != nil {
@@ -76,21 +98,18 @@ func (a *Archive) commit(path string, l *Log) error {
 	return nil
 }
 
-// boundedFile is a file that fails once it has no room. It may borrow half of the disk's reserve, because older logs
-// are only deleted for a log that is complete.
+// boundedFile is a file that fails once it has no room.
 type boundedFile struct {
-	a       *Archive
-	f       *os.File
-	written int64
+	f         *os.File
+	checkRoom func(size uint64) error
+	written   int64
 }
 
 // Write implements io.Writer.
 func (b *boundedFile) Write(p []byte) (int, error) {
-	if b.written += int64(len(p)); onDisk(b.written) > b.a.size.Load()/4 { // one log must not evict all others
-		return 0, errTooLarge
-	}
-	if d, err := b.a.cfg.Disk(); err != nil || d.Free < reserve(d)/2 {
-		return 0, cmp.Or(err, errDiskFull)
+	b.written += int64(len(p))
+	if err := b.checkRoom(onDisk(b.written)); err != nil {
+		return 0, err
 	}
 	return b.f.Write(p)
 }

@@ -35,7 +35,12 @@ func (a *Archive) tidy() {
 	a.load()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	room := a.size.Load()
+	room := min(a.size.Load(), a.used)
+	for _, l := range a.logs {
+		if a.isHeld(l) { // it didn't count while its runtime had it
+			room += l.size
+		}
+	}
 	if d, err := a.cfg.Disk(); err == nil && d.Free < reserve(d) { // Save reports an error
 		room = min(room, a.used-min(a.used, reserve(d)-d.Free))
 	}
@@ -44,7 +49,7 @@ func (a *Archive) tidy() {
 	isSteady := a.clock.observe(wall, now)
 	a.logs = slices.DeleteFunc(a.logs, func(l *Log) bool {
 		hasExpired := now.Sub(l.added) > life || isSteady && wall.Sub(time.Unix(0, l.Saved)) > life
-		if !hasExpired && a.used <= room && count <= keptLogs {
+		if a.isHeld(l) || !hasExpired && a.used <= room && count <= keptLogs {
 			return false
 		}
 		a.remove(a.path(l.Key))

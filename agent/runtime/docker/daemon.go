@@ -29,6 +29,8 @@ type traits struct {
 	// elsewhere is set if the daemon's data folder isn't on this host, as orch sees it.
 	elsewhere bool
 	root      string // that folder
+	// imageFolders hold its images; see findImageFolders.
+	imageFolders [2]string
 
 	containerd bool   // it keeps images in the containerd store
 	platform   string // see platformOf
@@ -96,6 +98,7 @@ func (r *Runtime) traits(ctx context.Context, maxAge time.Duration) (traits, err
 		_, err := os.Stat(t.root)
 		t.elsewhere = errors.Is(err, fs.ErrNotExist)
 	}
+	t.imageFolders = r.findImageFolders(ctx, t, info)
 	// Podman creates a bridge with its first container, and a remote daemon may be behind the default route.
 	if !t.podman && r.isLocal() {
 		t.unrouted = r.isUnrouted(ctx)

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/api/types/image"
 
 	"orch/agent/image/clean"
-	"orch/internal/diskspace"
+	"orch/agent/task"
 )
 
 // lockImage keeps other loads, pulls and removals of an image out, however they spell its name.
@@ -27,6 +27,7 @@ func (r *Runtime) recordPull(ctx context.Context, ref string) (pulled func()) {
 	}
 	r.cfg.Ledger.Fetching()
 	before, listError := r.docker.ImageList(ctx, image.ListOptions{All: true})
+	isForeign := r.isForeign(ctx, ref)
 	return func() {
 		info, err := r.docker.ImageInspect(ctx, ref)
 		if err != nil || listError != nil {
@@ -34,8 +35,11 @@ func (r *Runtime) recordPull(ctx context.Context, ref string) (pulled func()) {
 				"image", ref, "error", r.plain(cmp.Or(err, listError)))
 			return
 		}
+		var names []string
+		if !isForeign {
+			names = append(names, ref)
+		}
 		// A pull by tag also creates the reference by digest.
-		names := []string{ref}
 		repository := repositoryOf(clean.Name(ref))
 		for _, digest := range info.RepoDigests {
 			if repositoryOf(clean.Name(digest)) == repository {
@@ -45,6 +49,13 @@ func (r *Runtime) recordPull(ctx context.Context, ref string) (pulled func()) {
 		isNew := !slices.ContainsFunc(before, func(i image.Summary) bool { return i.ID == info.ID })
 		r.cfg.Ledger.Pulled(ref, info.ID, names, isNew)
 	}
+}
+
+// isForeign reports whether someone else may have created a reference on this node. It stays theirs if orch moves it
+// to a newer image, which is then kept.
+func (r *Runtime) isForeign(ctx context.Context, ref string) bool {
+	info, err := r.docker.ImageInspect(ctx, ref)
+	return !absent(err) && (err != nil || !r.cfg.Ledger.Owns(info.ID, ref))
 }
 
 // repositoryOf returns a result of clean.Name without its tag or digest.
@@ -62,6 +73,8 @@ func (r *Runtime) recordTag(ctx context.Context, ref, tag string) {
 	}
 }
 
+var stoppedStates = []container.ContainerState{container.StateCreated, container.StateExited, container.StateDead}
+
 // Images implements clean.Docker.
 func (r *Runtime) Images(ctx context.Context) (all []clean.Image, neighbor string, err error) {
 	images, err := r.docker.ImageList(ctx, image.ListOptions{All: true})
@@ -72,9 +85,14 @@ func (r *Runtime) Images(ctx context.Context) (all []clean.Image, neighbor strin
 	if err != nil {
 		return nil, "", fmt.Errorf("cannot list containers: %w", r.plain(err))
 	}
-	used := map[string]bool{}
+	used, stopped := map[string]bool{}, map[string][]clean.Container{}
 	for _, c := range containers {
-		used[c.ImageID] = true
+		isStopped := slices.Contains(stoppedStates, c.State)
+		if id := c.Labels[labelTask]; isStopped && slices.Contains(c.Names, "/"+containerName(r.cfg.Cluster, id)) {
+			stopped[c.ImageID] = append(stopped[c.ImageID], clean.Container{ID: c.ID, Task: id})
+		} else {
+			used[c.ImageID] = true
+		}
 		if cluster := c.Labels[labelCluster]; cluster != r.cfg.Cluster && c.State == container.StateRunning {
 			neighbor = max(neighbor, cluster)
 		}
@@ -82,6 +100,7 @@ func (r *Runtime) Images(ctx context.Context) (all []clean.Image, neighbor strin
 	for _, i := range images {
 		all = append(all, clean.Image{
 			ID: i.ID, Names: namesOf(i.RepoTags, i.RepoDigests), Size: uint64(max(i.Size, 0)), HasContainer: used[i.ID],
+			Stopped: stopped[i.ID],
 		})
 	}
 	return all, neighbor, nil
@@ -96,6 +115,22 @@ func namesOf(tags, digests []string) (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// RemoveStopped implements clean.Docker.
+func (r *Runtime) RemoveStopped(ctx context.Context, c clean.Container) error {
+	unlock, err := r.busy.Lock(ctx, "task "+c.Task) // a later task may get the same id
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	switch seen, err := r.Inspect(ctx, c.Task); {
+	case err != nil || seen.RuntimeID != c.ID:
+		return err
+	case seen.Phase == task.Running:
+		return clean.ErrInUse
+	}
+	return r.Remove(ctx, c.Task)
 }
 
 // RemoveImage implements clean.Docker. It never forces a removal, so Docker only deletes the image with its last
@@ -143,14 +178,4 @@ func (r *Runtime) removeReference(ctx context.Context, id, ref string) error {
 		return nil
 	}
 	return r.plain(err)
-}
-
-// DiskUse implements clean.Docker. It counts like df, without the blocks that are reserved for root.
-func (r *Runtime) DiskUse(ctx context.Context) (float64, error) {
-	is, err := r.traits(ctx, 2*traitsMaxAge) // Facts keeps them fresh
-	if err != nil || is.root == "" || is.elsewhere || is.desktop || !r.isLocal() {
-		return 0, r.plain(err)
-	}
-	d, err := diskspace.Of(is.root)
-	return float64(d.Used) / float64(max(d.Used+d.Free, 1)), err
 }

@@ -5,16 +5,56 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"orch/agent/image/clean"
 	"orch/agent/image/registrytest"
 	"orch/agent/runtime/docker"
+	"orch/agent/task"
 	"orch/engine/api"
 )
+
+// cleaner gives the node a runtime with a ledger, and a leader that keeps some images.
+func (n *node) cleaner(kept ...string) *clean.Cleaner {
+	secrets, err := os.MkdirTemp("/dev/shm", "orch-test-")
+	require.NoError(n, err)
+	ledger := clean.Open(filepath.Join(n.TempDir(), "images.json"), slog.Default())
+	n.rt, err = docker.New(docker.Config{Cluster: "images", SecretsDir: secrets, Ledger: ledger})
+	require.NoError(n, err)
+	n.Cleanup(func() { n.rt.Close(); os.RemoveAll(secrets) })
+	ask := func(context.Context) (*api.ListKeptImagesResponse, error) {
+		return &api.ListKeptImagesResponse{Refs: kept}, nil
+	}
+	return &clean.Cleaner{Ledger: ledger, Docker: n.rt, Kept: ask, Logger: slog.Default()}
+}
+
+func TestATagThatMovesKeepsItsOwner(t *testing.T) {
+	n := newNode(t, registrytest.Open)
+	pull := func(name, version string) string {
+		ref := n.Host + "/" + name + ":1"
+		if digest := n.publish(name, "1", name+version); strings.HasSuffix(name, "pinned") {
+			ref += "@" + digest
+		}
+		spec := &api.TaskSpec{Image: ref, Pull: api.PullAlways}
+		require.NoError(t, n.rt.Prepare(t.Context(), &task.Task{ID: "s/web.1#1", Stack: "s", Spec: spec}, nil))
+		return ref
+	}
+	pull("user", "old") // without a ledger
+	pull("user-pinned", "old")
+	cleaner := n.cleaner()
+	for _, name := range []string{"user", "user-pinned", "orch", "orch-pinned"} {
+		query := &api.NodeImagesQuery{Remove: []string{pull(name, "new"), pull(name, "newer")}}
+		_, err := cleaner.Answer(t.Context(), query)
+		require.NoError(t, err)
+		_, err = n.docker.ImageInspect(t.Context(), n.Host+"/"+name+":1")
+		assert.Equal(t, strings.HasPrefix(name, "user"), err == nil, name)
+	}
+}
 
 func TestCleaningRemovesOnlyWhatOrchPulled(t *testing.T) {
 	n, ctx := newNode(t, registrytest.Open), t.Context()
@@ -23,13 +63,7 @@ func TestCleaningRemovesOnlyWhatOrchPulled(t *testing.T) {
 	kept, old := pinned("kept"), pinned("old")
 	n.pull(earlier) // without a ledger, like a user
 
-	secrets, err := os.MkdirTemp("/dev/shm", "orch-test-")
-	require.NoError(t, err)
-	defer os.RemoveAll(secrets)
-	ledger := clean.Open(filepath.Join(t.TempDir(), "images.json"), slog.Default())
-	n.rt, err = docker.New(docker.Config{Cluster: "images", SecretsDir: secrets, Ledger: ledger})
-	require.NoError(t, err)
-	defer n.rt.Close()
+	cleaner := n.cleaner(n.Host + "/" + kept)
 	n.publish("alias", "1", "earlier") // the same image in another repository
 	n.publish("plain", "1", "plain")
 	all := []string{earlier, "alias:1", tagged, used, kept, old, "plain:1"}
@@ -49,10 +83,6 @@ func TestCleaningRemovesOnlyWhatOrchPulled(t *testing.T) {
 		info, err := n.docker.ImageInspect(ctx, n.Host+"/"+name)
 		require.NoError(t, err)
 		ids[name] = info.ID
-	}
-	cleaner := clean.Cleaner{Ledger: ledger, Docker: n.rt, Logger: slog.Default()}
-	cleaner.Kept = func(context.Context) (*api.ListKeptImagesResponse, error) {
-		return &api.ListKeptImagesResponse{Refs: []string{n.Host + "/" + kept}}, nil
 	}
 	listed, err := cleaner.Answer(ctx, query)
 	require.NoError(t, err)

@@ -18,7 +18,8 @@ func (r *Runtime) tag(ctx context.Context, ref string, pulledWith *login) {
 	}
 	ok, err := r.shouldTag(ctx, name, digest, pulledWith)
 	if ok {
-		if err = r.docker.ImageTag(ctx, ref, name); err == nil {
+		isForeign := r.isForeign(ctx, name)
+		if err = r.docker.ImageTag(ctx, ref, name); err == nil && !isForeign {
 			r.recordTag(ctx, ref, name)
 		}
 		r.forgetImage(name)

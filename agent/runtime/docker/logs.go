@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
 	"orch/agent/task"
@@ -36,6 +37,9 @@ func (r *Runtime) Logs(ctx context.Context, id string, opt task.LogOptions, emit
 		o.Since = fmt.Sprintf("%d.%09d", opt.Since.Unix(), opt.Since.Nanosecond())
 	}
 	body, err := r.docker.ContainerLogs(ctx, name, o)
+	if cerrdefs.IsNotImplemented(err) || cerrdefs.IsConflict(err) { // its log driver can't read, or it is half removed
+		err = reworded{err.Error(), errors.ErrUnsupported}
+	}
 	if err != nil {
 		return fmt.Errorf("cannot read the log of task %q: %w", id, r.plain(err))
 	}

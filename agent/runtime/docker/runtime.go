@@ -39,6 +39,8 @@ type Config struct {
 	Plane Plane
 	// Ledger, if set, records the images that the runtime loads or pulls.
 	Ledger *clean.Ledger
+	// MakeRoom, if set, is called when a load or a pull has found no space; see clean.Cleaner.
+	MakeRoom func(ctx context.Context, began time.Time) (hasRemoved bool, err error)
 }
 
 // Plane is the part of the data plane that Docker's networks need.
@@ -64,6 +66,8 @@ type Runtime struct {
 	interrupted wake.Signal // see Interrupted
 	cgroups     cgroups     // see Find
 	hidden      atomic.Bool // a container has run without a process in /proc
+
+	guessedFolders sync.Once // logs that findImageFolders has to guess
 
 	mu       sync.Mutex
 	images   map[string]declared     // seen on this node, by name and by id
@@ -154,6 +158,7 @@ func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
 	if f.Isolated = is.isolated(); is.podman {
 		f.Version = api.PodmanVersionPrefix + f.Version
 	}
+	f.FullFolders = r.fullFolders(is)
 	f.Volumes, f.ListsVolumes = r.namedVolumes(ctx)
 	return f
 }

@@ -57,7 +57,7 @@ func (r *Runtime) provideImage(ctx context.Context, t *task.Task, progress func(
 		return err
 	}
 	if ref == nil {
-		return r.ensureImage(ctx, t.Stack, t.Spec.Image, t.Spec.Pull, progress)
+		return r.withRoom(ctx, func() error { return r.ensureImage(ctx, t.Stack, t.Spec.Image, t.Spec.Pull, progress) })
 	}
 	defer r.loader.Watch(ref.Id, t.Spec.Image, progress)()
 	if err := r.LoadImage(ctx, ref); err != nil {
@@ -79,6 +79,10 @@ func (r *Runtime) restoreImage(ctx context.Context, t *task.Task) error {
 
 // LoadImage loads an image that the cluster stores, unless this node has it. Only then does it need an engine.
 func (r *Runtime) LoadImage(ctx context.Context, ref *api.ImageRef) error {
+	return r.withRoom(ctx, func() error { return r.loadImage(ctx, ref) })
+}
+
+func (r *Runtime) loadImage(ctx context.Context, ref *api.ImageRef) error {
 	unlock, err := r.lockImage(ctx, image.Tag(ref.Id))
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ const (
 	CodeNodeOutdated
 	CodeAddressLost
 	CodeRuntimeUnusable
+	CodeDiskFull
 	CodePortClosed
 	CodeNetworkFailing
 	CodeCertificateNotRenewed // of a node or a route

@@ -81,6 +81,9 @@ func TestDoctor(t *testing.T) {
 		"node c: it can't connect to containers: rootless": func(p *clusterStatus) {
 			p.nodes[2].Facts.Runtimes[0].Isolated = "rootless"
 		},
+		"node c: the disk of /var/lib/containerd is nearly full": func(p *clusterStatus) {
+			p.nodes[2].Facts.Runtimes[0].FullFolders = []string{"/var/lib/containerd"}
+		},
 		"node c: Podman is not supported": func(p *clusterStatus) {
 			p.nodes[2].Facts.Runtimes[0].Version = "Podman 4.3.1"
 		},

@@ -39,6 +39,13 @@ func (p *clusterStatus) node(n *api.Node, add func(Finding)) {
 			add(node.finding(CodeRuntimeUnusable, "Docker can't be used: "+r.Error,
 				"on its host, run `systemctl status docker`"))
 		}
+		for _, folder := range r.FullFolders {
+			if p.needsDocker() {
+				add(node.finding(CodeDiskFull, "the disk of "+folder+" is nearly full, so tasks may fail to start",
+					"run `orch image prune`; if that isn't enough, enlarge the disk or delete other data "+
+						"(on its host, `docker system df` shows what Docker uses)"))
+			}
+		}
 	}
 	if why := spec.Isolated(n); why != "" && p.needsDocker() {
 		add(node.finding(CodeRuntimeUnusable, "it can't connect to containers: "+why,

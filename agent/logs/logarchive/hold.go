@@ -1,0 +1,53 @@
+package logarchive
+
+import (
+	"cmp"
+	"context"
+	"os"
+)
+
+// Hold makes the archive stand in for a runtime that is about to lose an ended task. It saves the whole log, and keeps
+// it until Forget, whatever the archive's size, the disk's reserve and the log's age.
+func (a *Archive) Hold(ctx context.Context, t Task, from Source) error {
+	if _, ok := a.Expected(t.ID); !ok { // an older agent has run it
+		if err := a.Expect(t); err != nil {
+			return err
+		}
+	}
+	a.load()
+	a.mu.Lock()
+	if l := a.find(t.Key); l != nil {
+		defer a.mu.Unlock()
+		return a.markHeld(l)
+	}
+	a.mu.Unlock()
+	d, err := a.cfg.Disk()
+	if err != nil {
+		return err
+	}
+	return a.write(ctx, &Log{Task: t, IsHeld: true}, from, -1, func(size uint64) error {
+		if size > max(d.Free/2, 1<<20) { // root can write to a disk that has nothing free for others
+			return errDiskFull
+		}
+		return nil
+	})
+}
+
+// markHeld rewrites the header of a saved log in place, which needs no space; a.mu is held.
+func (a *Archive) markHeld(l *Log) error {
+	f, err := os.OpenFile(a.path(l.Key), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	l.IsHeld = true
+	return cmp.Or(writeHeader(f, l), f.Close())
+}
+
+// isHeld reports whether a log stands in for its runtime's; a.mu is held.
+func (a *Archive) isHeld(l *Log) bool {
+	if !l.IsHeld {
+		return false
+	}
+	t, _ := a.Expected(l.ID)
+	return t.Key == l.Key
+}

@@ -1,0 +1,108 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"orch/internal/bytesize"
+	"orch/internal/diskspace"
+)
+
+// disk is a file system that Docker writes to.
+type disk struct {
+	diskspace.Space
+	folder string
+}
+
+// use returns the fraction that is in use. It counts like df, without the blocks that are reserved for root.
+func (d disk) use() float64 { return float64(d.Used) / float64(max(d.Used+d.Free, 1)) }
+
+// isNearlyFull reports whether a disk needs an operator. Cleaning begins earlier, so it hasn't been enough.
+func (d disk) isNearlyFull() bool { return d.use() >= 0.9 && d.Free < 2<<30 }
+
+// disks measures the disks of some of the daemon's folders, each once. It leaves out those that aren't on this host.
+func (r *Runtime) disks(is traits, folders ...string) (all []disk, failed error) {
+	if is.elsewhere || is.desktop || !r.isLocal() {
+		return nil, nil
+	}
+	var devices []uint64
+	for _, folder := range folders {
+		var stat syscall.Stat_t
+		if syscall.Stat(folder, &stat) == nil && slices.Contains(devices, uint64(stat.Dev)) {
+			continue
+		}
+		if space, err := diskspace.Of(folder); err == nil {
+			all, devices = append(all, disk{space, folder}), append(devices, uint64(stat.Dev))
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			failed = err
+		}
+	}
+	return all, failed
+}
+
+// allDisks returns the disks of images, containers and volumes.
+func (r *Runtime) allDisks(is traits) []disk {
+	all, _ := r.disks(is, is.root, is.imageFolders[0], is.imageFolders[1]) // the cleaner logs the errors of DiskUse
+	return all
+}
+
+// DiskUse implements clean.Docker.
+func (r *Runtime) DiskUse(ctx context.Context) (use float64, err error) {
+	is, err := r.traits(ctx, 2*traitsMaxAge) // Facts keeps them fresh
+	if err != nil {
+		return 0, r.plain(err)
+	}
+	all, err := r.disks(is, is.imageFolders[:]...)
+	for _, d := range all {
+		use = max(use, d.use())
+	}
+	return use, err
+}
+
+// fullFolders returns RuntimeFacts.full_folders. It has no figures, as each change is an entry of the engines' log.
+func (r *Runtime) fullFolders(is traits) (folders []string) {
+	for _, d := range r.allDisks(is) {
+		if d.isNearlyFull() {
+			folders = append(folders, d.folder)
+		}
+	}
+	return folders
+}
+
+// withRoom runs a pull or a load. If that finds no space, it removes the unused images and tries once more. The caller
+// must not hold an image's lock, for which a removal may wait.
+func (r *Runtime) withRoom(ctx context.Context, fetch func() error) error {
+	began := time.Now()
+	err := fetch()
+	if !isOutOfSpace(err) || r.cfg.MakeRoom == nil {
+		return err
+	}
+	hasRemoved, failed := r.cfg.MakeRoom(ctx, began)
+	if hasRemoved {
+		if err = fetch(); !isOutOfSpace(err) {
+			return err
+		}
+	}
+	state := "the disk is too full"
+	is, _ := r.traits(ctx, 2*traitsMaxAge) // without them, no disk is named
+	for _, d := range r.allDisks(is) {
+		state += fmt.Sprintf(", %s free in %s", bytesize.Format(int64(d.Free)), d.folder)
+	}
+	if failed != nil {
+		return fmt.Errorf("%w; %s; cannot remove unused images: %v", err, state, failed)
+	}
+	return fmt.Errorf("%w; %s; orch has no unused images left there, so delete other data or enlarge the disk",
+		err, state)
+}
+
+// isOutOfSpace goes by the text, as the daemon's errors have no other type.
+func isOutOfSpace(err error) bool {
+	text := strings.ToLower(fmt.Sprint(err))
+	return strings.Contains(text, syscall.ENOSPC.Error()) || strings.Contains(text, syscall.EDQUOT.Error())
+}
