@@ -34,7 +34,11 @@ func (s *Server) PutRegistryLogin(
 	if _, err := s.propose(ctx, &api.Command{Kind: put}); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&api.PutRegistryLoginResponse{Replaced: replaced}), nil
+	aliases := registry.Aliases(s.Store.View().RegistryLogins(), host, stacks)
+	if err := s.removeLogins(ctx, aliases); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&api.PutRegistryLoginResponse{Replaced: replaced || len(aliases) > 0}), nil
 }
 
 // ListRegistryLogins returns all logins without their passwords.
@@ -58,12 +62,26 @@ func (s *Server) DeleteRegistryLogin(
 	if err != nil {
 		return nil, err
 	}
-	gone := &api.RemoveRegistryLogin{Host: host, Stacks: stacks}
-	remove := &api.Command_RemoveRegistryLogin{RemoveRegistryLogin: gone}
-	if _, err := s.propose(ctx, &api.Command{Kind: remove}); err != nil {
+	v := s.Store.View()
+	all := registry.Aliases(v.RegistryLogins(), host, stacks)
+	if len(all) == 0 || v.RegistryLogin(host, stacks) != nil { // the state refuses one that doesn't exist
+		all = append(all, &api.RegistryLogin{Host: host, Stacks: stacks})
+	}
+	if err := s.removeLogins(ctx, all); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&api.DeleteRegistryLoginResponse{}), nil
+}
+
+func (s *Server) removeLogins(ctx context.Context, logins []*api.RegistryLogin) error {
+	for _, login := range logins {
+		gone := &api.RemoveRegistryLogin{Host: login.Host, Stacks: login.Stacks}
+		remove := &api.Command_RemoveRegistryLogin{RemoveRegistryLogin: gone}
+		if _, err := s.propose(ctx, &api.Command{Kind: remove}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // describeLogin parses the host and the pattern of a request, and puts them into its audit entry.

@@ -49,7 +49,7 @@ func TestRegistryLoginsReachOnlyNodesOfTheStack(t *testing.T) {
 	require.Empty(t, ask(with, "docker.io", "s"))
 	require.False(t, d.login("https://index.docker.io/v1/", "*", "for-all"))
 	require.False(t, d.login("docker.io", "s", "old"))
-	require.True(t, d.login("docker.io", "s", "for-s"))
+	require.True(t, d.login("registry-1.docker.io", "s", "for-s"))
 	require.Equal(t, "for-s", ask(with, "docker.io", "s"))
 	require.Empty(t, ask(with, "ghcr.io", "s"))
 	require.Equal(t, "failed_precondition", ask(with, "docker.io", "other"))

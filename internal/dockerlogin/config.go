@@ -8,9 +8,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"oras.land/oras-go/v2/registry/remote/credentials"
@@ -61,14 +63,34 @@ func Read(ctx context.Context, host string) (Credential, error) {
 // oras reads the file. Its helpers are of no use here: they would get no $HOME in a daemon, their errors would be lost,
 // and a hung child of theirs would block the pull.
 func lookup(ctx context.Context, path, host string) (Credential, error) {
-	key := ServerAddress(host)
-	helper, err := helperFor(path, key)
+	cfg, err := readConfig(path)
 	if err != nil {
 		return Credential{}, err
 	}
-	if helper != "" {
-		return AskHelper(ctx, helper, host)
+	known := slices.Concat(slices.Sorted(maps.Keys(cfg.CredHelpers)), slices.Sorted(maps.Keys(cfg.Auths)))
+	return first(keysFor(host, known), func(key string) (Credential, error) {
+		helper, ok := cfg.CredHelpers[key]
+		if !ok {
+			helper = cfg.CredsStore
+		}
+		if helper != "" {
+			return runHelper(ctx, helper, key)
+		}
+		return fromFile(ctx, path, key)
+	})
+}
+
+// first returns the first credential or error that get has for one of the keys.
+func first(keys []string, get func(key string) (Credential, error)) (Credential, error) {
+	for _, key := range keys {
+		if c, err := get(key); err != nil || c != (Credential{}) {
+			return c, err
+		}
 	}
+	return Credential{}, nil
+}
+
+func fromFile(ctx context.Context, path, key string) (Credential, error) {
 	file, err := credentials.NewFileStore(path)
 	if err != nil {
 		return Credential{}, err
@@ -80,22 +102,21 @@ func lookup(ctx context.Context, path, host string) (Credential, error) {
 	return Credential{c.Username, strings.TrimRight(c.Password, "\x00"), c.RefreshToken, c.AccessToken}, nil
 }
 
-// helperFor returns the name of a registry's credential helper, or "" for the file, which may be missing or empty.
-func helperFor(path, key string) (string, error) {
+// config is the part of Docker's configuration that says where credentials are.
+type config struct {
+	Auths       map[string]json.RawMessage // `docker login` adds a key even if a helper stores the credential
+	CredHelpers map[string]string
+	CredsStore  string
+}
+
+// readConfig reads a file that may be missing or empty.
+func readConfig(path string) (cfg config, err error) {
 	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
-		return "", nil
+		return cfg, nil
 	}
 	text, err := os.ReadFile(path)
-	if err != nil || len(bytes.TrimSpace(text)) == 0 {
-		return "", err
+	if err == nil && len(bytes.TrimSpace(text)) > 0 {
+		err = json.Unmarshal(text, &cfg)
 	}
-	var config struct {
-		CredHelpers map[string]string
-		CredsStore  string
-	}
-	err = json.Unmarshal(text, &config)
-	if helper, ok := config.CredHelpers[key]; ok {
-		return helper, err
-	}
-	return config.CredsStore, err
+	return cfg, err
 }

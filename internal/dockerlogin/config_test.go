@@ -73,3 +73,30 @@ func TestCredentials(t *testing.T) {
 		t.Error("a broken link to the file is ignored")
 	}
 }
+
+func TestNamesOfDockerHub(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("DOCKER_CONFIG", dir)
+	t.Setenv("PATH", dir)
+	writeFile(t, dir+"/docker-credential-h", `#!/bin/sh
+		read key; [ $key = registry.hub.docker.com ] || { echo credentials not found; exit 1; }
+		echo '{"Username": "ann"}'`)
+	const ann, bob = `{"auth": "YW5uOng="}`, `{"auth": "Ym9iOng="}`
+	for _, config := range []string{
+		`{"auths": {"registry-1.docker.io": ` + ann + `}}`,
+		`{"auths": {"https://registry.hub.docker.com/v2/": ` + ann + `, "docker.io.test": ` + bob + `}}`,
+		`{"auths": {"docker.io": ` + bob + `, "https://index.docker.io/v1/": ` + ann + `}}`,
+		`{"auths": {"registry.hub.docker.com": {}}, "credsStore": "h"}`,
+		`{"credHelpers": {"registry.hub.docker.com": "h"}}`,
+	} {
+		writeFile(t, dir+"/config.json", config)
+		for host, want := range map[string]string{Hub: "ann", "registry-1.docker.io": "ann", "docker.io:1": ""} {
+			if got, err := Read(t.Context(), host); err != nil || got.Username != want {
+				t.Errorf("%s in %s: got %q, %v", host, config, got.Username, err)
+			}
+		}
+	}
+	if got, err := AskHelper(t.Context(), "h", Hub); err != nil || got.Username != "ann" {
+		t.Errorf("the helper returns %q, %v", got.Username, err)
+	}
+}

@@ -31,9 +31,18 @@ func CheckHelper(name string) error {
 // AskHelper gets the credential for a host from the program docker-credential-HELPER, using the protocol of
 // github.com/docker/docker-credential-helpers. It returns the zero value if the helper has none.
 func AskHelper(ctx context.Context, helper, host string) (Credential, error) {
+	return first(keysFor(host, hubAliases), func(key string) (Credential, error) { return runHelper(ctx, helper, key) })
+}
+
+// helperTimeout is how long a helper may run. It leaves a person time to unlock a keyring.
+const helperTimeout = 10 * time.Minute
+
+func runHelper(ctx context.Context, helper, key string) (Credential, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, helperTimeout, fmt.Errorf("no response within %s", helperTimeout))
+	defer cancel()
 	program := HelperPrefix + helper
 	cmd := exec.CommandContext(ctx, program, "get")
-	cmd.Stdin, cmd.WaitDelay = strings.NewReader(ServerAddress(host)), time.Second
+	cmd.Stdin, cmd.WaitDelay = strings.NewReader(key), time.Second
 	cmd.Env = append(os.Environ(), "HOME="+HomeDir()) // helpers keep their own files there
 	out, errs, err := sizelimit.Text.Output(cmd)
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
@@ -42,7 +51,7 @@ func AskHelper(ctx context.Context, helper, host string) (Credential, error) {
 		case errors.Is(err, exec.ErrNotFound):
 			return Credential{}, fmt.Errorf("%s is not in PATH (%s)", program, os.Getenv("PATH"))
 		case ctx.Err() != nil:
-			return Credential{}, fmt.Errorf("%s did not finish: %w", program, ctx.Err())
+			return Credential{}, fmt.Errorf("%s did not finish: %w", program, context.Cause(ctx))
 		case strings.Contains(output, "credentials not found"):
 			return Credential{}, nil
 		case strings.Contains(strings.ToLower(output), `"secret"`):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/docker/docker/api/types/registry"
 
@@ -38,6 +39,9 @@ func (r *Runtime) pullLogin(ctx context.Context, host, stack string) (login, err
 	return l, err
 }
 
+// loginTimeout is how long a credential helper may take on a node, where nobody answers its prompts.
+const loginTimeout = time.Minute
+
 // login returns the cluster's login if there is one, and otherwise the node's own.
 func (r *Runtime) login(ctx context.Context, host, stack string, shared *api.RegistryCredential) (login, error) {
 	l := login{host: host, stack: stack, isClusters: shared != nil}
@@ -51,6 +55,8 @@ func (r *Runtime) login(ctx context.Context, host, stack string, shared *api.Reg
 			l.isClusters, l.unused = false, errMirrored
 		}
 	}
+	ctx, cancel := context.WithTimeoutCause(ctx, loginTimeout, fmt.Errorf("no response within %s", loginTimeout))
+	defer cancel()
 	var c dockerlogin.Credential
 	var err error
 	switch {

@@ -24,7 +24,7 @@ var (
 		"gcr.io", "ghcr.io", "lscr.io", "mcr.microsoft.com", "nvcr.io", "public.ecr.aws", "quay.io",
 		"registry-1.docker.io", "registry.access.redhat.com", "registry.digitalocean.com", "registry.fedoraproject.org",
 		"registry.gitlab.com", "registry.hub.docker.com", "registry.k8s.io", "registry.opensuse.org",
-		"registry.redhat.io", "registry.suse.com",
+		"registry.redhat.io", "registry.suse.com", "hub.docker.com", "index.docker.io", "registry.docker.io",
 	}
 	// The region is matched exactly, as customers control other names below amazonaws.com.
 	cloudRegistry = regexp.MustCompile(

@@ -28,7 +28,7 @@ const (
 // PasswordLimit is the limit for reading a password.
 var PasswordLimit = sizelimit.Limit{Max: maxPassword, Hint: "check that it is only the password or token"}
 
-const hub = "docker.io"
+const hub = dockerlogin.Hub
 
 // ParseHost returns a registry's address as it is in the names of images. Like `docker login`, it accepts a URL, and
 // index.docker.io for docker.io.

@@ -13,6 +13,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/security/seal"
+	"orch/internal/dockerlogin"
 )
 
 // Seal returns the row for a credential that has passed Check. host and stacks are parsed.
@@ -49,20 +50,34 @@ func sealName(login *api.RegistryLogin) string { return "registry " + login.Host
 
 // Select returns the login that a stack uses for a host, or nil. Of the patterns that match, the one with the most
 // characters that aren't wildcards wins, then the one with the fewest stars, then the first in alphabetical order.
+// Version 0.1.0 may have stored that pattern for several of Docker Hub's names; then the very host wins.
 func Select(all []*api.RegistryLogin, host, stack string) *api.RegistryLogin {
 	matching := slices.DeleteFunc(slices.Clone(all), func(l *api.RegistryLogin) bool {
 		matches, _ := path.Match(patternOf(l), stack) // ParsePattern has checked it
-		// Host names ignore case, but to Docker, only "docker.io" is Docker Hub.
-		return !matches || l.Host != host && (l.Host == hub || !strings.EqualFold(l.Host, host))
+		return !matches || !dockerlogin.IsSameRegistry(l.Host, host)
 	})
 	if len(matching) == 0 {
 		return nil
 	}
 	stars := func(p string) int { return strings.Count(p, "*") }
 	literals := func(p string) int { return len(p) - stars(p) - strings.Count(p, "?") }
+	distance := func(l *api.RegistryLogin) int {
+		if strings.EqualFold(l.Host, host) {
+			return 0
+		}
+		return 1
+	}
 	return slices.MinFunc(matching, func(first, second *api.RegistryLogin) int {
 		a, b := patternOf(first), patternOf(second)
-		return cmp.Or(literals(b)-literals(a), stars(a)-stars(b), strings.Compare(a, b))
+		return cmp.Or(literals(b)-literals(a), stars(a)-stars(b), strings.Compare(a, b),
+			distance(first)-distance(second))
+	})
+}
+
+// Aliases returns the logins that have the same registry and pattern, but another name for the host.
+func Aliases(all []*api.RegistryLogin, host, stacks string) []*api.RegistryLogin {
+	return slices.DeleteFunc(slices.Clone(all), func(l *api.RegistryLogin) bool {
+		return l.Stacks != stacks || l.Host == host || !dockerlogin.IsSameRegistry(l.Host, host)
 	})
 }
 

@@ -81,11 +81,12 @@ func TestTheMostSpecificPatternWins(t *testing.T) {
 }
 
 func TestALoginIsOnlyForItsHost(t *testing.T) {
-	all := []*api.RegistryLogin{{Host: "ghcr.io"}, {Host: hub}}
+	all := []*api.RegistryLogin{{Host: "ghcr.io"}, {Host: hub}, {Host: "registry.hub.docker.com"}}
 	for image, want := range map[string]string{
 		"nginx": hub, "index.docker.io/acme/app:1": hub, "ghcr.io/acme/app": "ghcr.io", "GHCR.io/acme/app": "ghcr.io",
 		"ghcr.io:1": hub, "ghcr.io:5000/app": "", "ghcr.io.test/app": "", "other.test/ghcr.io/app": "",
-		"Docker.io/acme/app": "", "ghcr.io@other.test/app": "",
+		"Docker.io/acme/app": "", "ghcr.io@other.test/app": "", "registry-1.docker.io/a/b": hub,
+		"registry.hub.docker.com/a/b": "registry.hub.docker.com", "registry-1.docker.io:5000/a/b": "",
 	} {
 		require.Equal(t, want, Select(all, HostOf(image), "shop").GetHost(), image)
 	}
