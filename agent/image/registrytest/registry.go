@@ -35,6 +35,7 @@ const (
 	Slow           // accepts requests and never responds
 	Down           // closes every connection
 	NoDigest       // omits Docker-Content-Digest, so that only a GET reveals a manifest's digest
+	StallOnce      // goes silent halfway through the next blob of more than 1 MiB, and is then Up
 )
 
 // Config describes a registry. The zero value is a public registry that speaks plain HTTP.
@@ -121,7 +122,12 @@ func (r *Registry) serve(w http.ResponseWriter, req *http.Request) {
 	case isManifest:
 		r.serveManifest(w, req, path, mode)
 	default:
-		if blob, ok := r.find(path); ok {
+		if blob, ok := r.find(path); mode == StallOnce && req.Method == http.MethodGet && blob.Size > 1<<20 {
+			r.SetMode(Up)
+			blob.data = blob.data[:blob.Size/2]
+			blob.write(w)
+			<-req.Context().Done()
+		} else if ok {
 			blob.write(w)
 		} else {
 			fail(w, http.StatusNotFound, "BLOB_UNKNOWN", "blob unknown to registry")

@@ -1,6 +1,13 @@
 package docker
 
-import "orch/agent/session/engines"
+import (
+	"time"
+
+	"orch/agent/session/engines"
+)
+
+// SetStallTimeout replaces stallTimeout.
+func (r *Runtime) SetStallTimeout(d time.Duration) { r.pulls.timeout = d }
 
 // SetEngines replaces the engines that r asks for logins.
 func (r *Runtime) SetEngines(s *engines.Set) { r.cfg.Engines = s }

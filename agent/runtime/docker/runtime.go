@@ -55,13 +55,14 @@ type Plane interface {
 // Runtime implements worker.Runtime over the Docker API.
 type Runtime struct {
 	cfg    Config
-	docker *client.Client
+	docker limitedClient
 	loader *image.Loader
 	files  *taskfiles.Dir
 	log    *slog.Logger
 	// busy is by "image NAME", "network STACK/NAME", "volume STACK/NAME", "writer NAME", "task ID" and subnetsLock.
 	busy   locks.Set
 	starts turns
+	pulls  pulls
 
 	interrupted wake.Signal // see Interrupted
 	cgroups     cgroups     // see Find
@@ -90,7 +91,7 @@ func New(cfg Config) (*Runtime, error) {
 	if cfg.Host != "" {
 		opts = append(opts, client.WithHost(cfg.Host))
 	}
-	c, err := client.NewClientWithOpts(opts...)
+	c, err := newClient(opts...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot use Docker: %w", err)
 	}
@@ -210,6 +211,9 @@ func (r *Runtime) orShutdown(ctx context.Context, err error) error {
 func (r *Runtime) plain(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
+	}
+	if silence, ok := errors.AsType[silenceError](err); ok {
+		return silence
 	}
 	if client.IsErrConnectionFailed(err) {
 		cause := err // the innermost error is the reason: "permission denied", "connection refused"

@@ -1,0 +1,154 @@
+package docker
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"regexp"
+	"strconv"
+	"time"
+
+	"github.com/docker/docker/api/types"
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/client"
+)
+
+// These limit how long Docker may be silent. They are a last resort: callers that can't wait so long set a deadline.
+const (
+	callTimeout = 5 * time.Minute
+	dataTimeout = time.Hour // for work that grows with the size of an image, a volume or a log
+	noTimeout   = time.Duration(math.MaxInt64)
+)
+
+var (
+	containerCall = regexp.MustCompile(`/containers/[^/]+/(\w+)$`)
+	dataCall      = regexp.MustCompile(
+		`/containers/(create|[^/]+/(start|archive|logs|wait))$|/images/(create|load|get)$`)
+)
+
+// timeoutOf returns how long Docker may be silent during a request.
+func timeoutOf(q *http.Request) time.Duration {
+	if m := containerCall.FindStringSubmatch(q.URL.Path); m != nil {
+		switch call, query := m[1], q.URL.Query(); {
+		case call == "logs" && query.Has("follow"),
+			call == "wait" && query.Get("condition") != string(container.WaitConditionRemoved):
+			return noTimeout // it lasts as long as the task
+		case call == "stop":
+			grace, _ := strconv.ParseInt(query.Get("t"), 10, 32)
+			return time.Duration(grace)*time.Second + callTimeout
+		}
+	}
+	if q.Method == http.MethodDelete || dataCall.MatchString(q.URL.Path) {
+		return dataTimeout
+	}
+	return callTimeout
+}
+
+// silenceError is the error of a call that has timed out. Its text makes it a task.HostFault.
+type silenceError struct {
+	host    string
+	timeout time.Duration
+}
+
+func (e silenceError) Error() string {
+	return fmt.Sprintf("Docker does not answer at %s: it was silent for %s", e.host, e.timeout)
+}
+
+// limitedClient is a client of Docker whose calls fail if the daemon is silent for too long.
+type limitedClient struct{ *client.Client }
+
+func newClient(opts ...client.Opt) (limitedClient, error) {
+	c, err := client.NewClientWithOpts(opts...)
+	if err != nil {
+		return limitedClient{}, err
+	}
+	// The transport is wrapped afterward, because the client only configures and closes an *http.Transport.
+	h := c.HTTPClient()
+	h.Transport = limitedTransport{h.Transport, c.DaemonHost()}
+	return limitedClient{c}, client.WithHTTPClient(h)(c)
+}
+
+// ContainerAttach limits the wait for the stream, but not the stream itself.
+func (c limitedClient) ContainerAttach(
+	ctx context.Context, name string, o container.AttachOptions,
+) (types.HijackedResponse, error) {
+	return c.hijack(func() (types.HijackedResponse, error) { return c.Client.ContainerAttach(ctx, name, o) })
+}
+
+// ContainerExecAttach limits the wait for the stream, but not the stream itself.
+func (c limitedClient) ContainerExecAttach(
+	ctx context.Context, id string, o container.ExecAttachOptions,
+) (types.HijackedResponse, error) {
+	return c.hijack(func() (types.HijackedResponse, error) { return c.Client.ContainerExecAttach(ctx, id, o) })
+}
+
+// hijack waits for a call that takes over its connection. Such a call bypasses the transport and ignores its context,
+// so one that times out is left to end when the daemon responds or exits.
+func (c limitedClient) hijack(call func() (types.HijackedResponse, error)) (types.HijackedResponse, error) {
+	var conn types.HijackedResponse
+	result, abandoned := make(chan error), make(chan struct{})
+	go func() {
+		var err error
+		conn, err = call()
+		select {
+		case result <- err:
+		case <-abandoned:
+			if err == nil {
+				conn.Close()
+			}
+		}
+	}()
+	select {
+	case err := <-result:
+		return conn, err
+	case <-time.After(callTimeout):
+		close(abandoned)
+		return types.HijackedResponse{}, silenceError{c.DaemonHost(), callTimeout}
+	}
+}
+
+// limitedTransport applies timeoutOf. Time in which orch produces the request or processes the response doesn't count.
+type limitedTransport struct {
+	next http.RoundTripper
+	host string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t limitedTransport) RoundTrip(q *http.Request) (*http.Response, error) {
+	timeout := timeoutOf(q)
+	ctx, cancel := context.WithCancelCause(q.Context())
+	timer := time.AfterFunc(timeout, func() { cancel(silenceError{t.host, timeout}) })
+	resume, pause := func() { timer.Reset(timeout) }, func() { timer.Stop() }
+	defer pause()
+	if q = q.WithContext(ctx); q.Body != nil && q.Body != http.NoBody {
+		q.Body = watchedBody{q.Body, pause, resume, func() {}}
+	}
+	response, err := t.next.RoundTrip(q)
+	if err != nil {
+		cancel(nil)
+		return nil, err
+	}
+	response.Body = watchedBody{response.Body, resume, pause, func() { cancel(nil) }}
+	return response, nil
+}
+
+// watchedBody reports when a body is read and closed.
+type watchedBody struct {
+	body                              io.ReadCloser
+	beforeRead, afterRead, afterClose func()
+}
+
+// Read implements io.Reader.
+func (b watchedBody) Read(p []byte) (int, error) {
+	b.beforeRead()
+	defer b.afterRead()
+	return b.body.Read(p)
+}
+
+// Close implements io.Closer.
+func (b watchedBody) Close() error {
+	defer b.afterClose()
+	return b.body.Close()
+}

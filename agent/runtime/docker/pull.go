@@ -1,0 +1,118 @@
+package docker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"time"
+
+	"github.com/distribution/reference"
+	"github.com/docker/docker/api/types/image"
+
+	"orch/agent/session/engines"
+	"orch/agent/task"
+	"orch/internal/bytesize"
+	"orch/internal/wake"
+)
+
+const (
+	// maxPullAttempts is how often a pull may stall before it fails.
+	maxPullAttempts = 3
+	// pullRetryDelay lets Docker drop a stalled download, which the next attempt would join otherwise.
+	pullRetryDelay = time.Second
+)
+
+// pull pulls an image for a stack, and returns the login that it used.
+func (r *Runtime) pull(ctx context.Context, stack, ref string, progress func(string)) (login, error) {
+	for attempt, text := 1, "pulling "+ref; ; attempt++ {
+		login, err := r.pullOnce(ctx, stack, ref, func(amount string) { progress(text + amount) })
+		switch {
+		case !errors.Is(err, errStalled):
+			return login, err
+		case attempt == maxPullAttempts:
+			return login, fmt.Errorf("%w; it was tried %d times: check the registry, and this node's connection to it",
+				err, attempt)
+		}
+		r.log.Warn("pulling an image again", "image", ref, "error", err)
+		text = fmt.Sprintf("pulling %s again after it stalled", ref)
+		if !wake.Sleep(ctx, pullRetryDelay) {
+			return login, ctx.Err()
+		}
+	}
+}
+
+func (r *Runtime) pullOnce(ctx context.Context, stack, ref string, progress func(amount string)) (login, error) {
+	named, err := reference.ParseNormalizedNamed(ref)
+	if err != nil {
+		return login{}, fmt.Errorf("invalid image name: %w", err)
+	}
+	login, err := r.pullLogin(ctx, reference.Domain(named), stack)
+	if err != nil {
+		return login, err
+	}
+	header, err := login.header()
+	if err != nil {
+		return login, err
+	}
+	progress("")
+	err = r.pulls.watch(ctx, func(ctx context.Context, note func(pullMessage)) error {
+		body, err := r.docker.ImagePull(ctx, ref, image.PullOptions{RegistryAuth: header})
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		return readPull(body, note, progress)
+	})
+	if err != nil {
+		denied := isDenied(err) || deniedPull.MatchString(err.Error())
+		err = login.explain(r.plain(err), denied)
+		if _, isOutage := errors.AsType[engines.Failures](login.unused); denied && isOutage {
+			err = task.OfHost(err) // with the cluster's login, the pull may succeed
+		}
+	}
+	return login, err
+}
+
+// deniedPull matches the refusals that Docker reports as a missing image or as its own failure.
+var deniedPull = regexp.MustCompile(`pull access denied|no basic auth credentials|unauthorized: |401 Unauthorized`)
+
+// pullMessage is a message in Docker's response to a pull.
+type pullMessage struct {
+	ID, Status, Error string
+	ProgressDetail    struct{ Current, Total int64 }
+}
+
+// readPull passes all of Docker's messages to note, and reports the download's progress at most twice a second.
+func readPull(body io.Reader, note func(pullMessage), progress func(amount string)) error {
+	type amount struct{ done, total int64 }
+	layers := map[string]amount{}
+	var reported time.Time
+	for dec := json.NewDecoder(body); ; {
+		var m pullMessage
+		if err := dec.Decode(&m); err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		switch note(m); {
+		case m.Error != "":
+			return errors.New(m.Error)
+		case m.Status == "Downloading" && m.ProgressDetail.Total > 0:
+			layers[m.ID] = amount{m.ProgressDetail.Current, m.ProgressDetail.Total}
+		case m.Status == "Download complete":
+			layers[m.ID] = amount{layers[m.ID].total, layers[m.ID].total}
+		}
+		var all amount
+		for _, l := range layers {
+			all.done += l.done
+			all.total += l.total
+		}
+		if all.total > 0 && time.Since(reported) >= 500*time.Millisecond {
+			reported = time.Now()
+			progress(": " + bytesize.Progress(all.done, all.total))
+		}
+	}
+}
