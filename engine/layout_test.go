@@ -153,7 +153,7 @@ var may = map[string][]string{
 
 	"engine/dispatch": {
 		"engine/api", "engine/api/apiconnect", "engine/state", "engine/security/ca", "engine/api/packed", "engine/spec",
-		"engine/control/loop", "engine/volume", "engine/api/resume", "engine/control/scale",
+		"engine/control/loop", "engine/volume", "engine/api/resume", "engine/control/scale", "engine/security/access",
 	},
 	"engine/dispatch/tunnel": {"engine/api", "engine/api/apiconnect"},
 
@@ -336,9 +336,11 @@ var may = map[string][]string{
 		"playbooks", "engine/api", "engine/spec", "engine/control/rollout", "builtins", "builtins/formats",
 		"playbooks/packages", "internal/atomicfile",
 	},
-	"playbooks/lsp":              {"playbooks/eval", "playbooks/analysis"},
-	"playbooks/packages":         {"internal/spelling"},
-	"playbooks/packages/fetch":   {"internal/atomicfile", "internal/wake", "playbooks/packages"},
+	"playbooks/lsp":      {"playbooks/eval", "playbooks/analysis"},
+	"playbooks/packages": {"internal/spelling"},
+	"playbooks/packages/fetch": {
+		"internal/atomicfile", "internal/dockerlogin", "internal/wake", "playbooks/packages",
+	},
 	"playbooks/packages/project": {"internal/atomicfile", "playbooks/packages", "playbooks/packages/fetch"},
 	"playbooks/playtest": {
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/simulate",

@@ -38,6 +38,7 @@ type Task struct {
 	// volumes now, by their names.
 	Generations map[string]uint64
 	Claims      map[string]Claim
+	ImageRights *api.ImageRights // nil: it may run any image that the node has
 }
 
 // Owner returns the stack that a network of t belongs to: t's own or, if the network is shared, another.

@@ -103,6 +103,7 @@ func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) 
 		TaskId: c.id(s, run), Desired: api.TaskDesired_TASK_DESIRED_RUN, CreatedAt: timestamppb.New(c.a.created),
 		Stack: t.Stack, Service: t.Service, Slot: t.Slot, Version: t.Version, Labels: t.Labels, Networks: t.Networks,
 		Spec: spec, Generations: t.Generations, SecretEnv: secretEnv, SecretValues: t.Secrets,
+		ImageRights:    t.ImageRights,
 		StackCreatedAt: timestamppb.New(time.Unix(0, c.a.logged.StackCreated)), Run: c.a.logged.Run,
 	}
 	if !task.Holds(s.Sidecar) {

@@ -12,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/resume"
+	"orch/engine/security/access"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -145,11 +146,12 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 	return as
 }
 
-// provide gives an assignment its secrets and configs, and returns the values of the secrets by name. declared is as
-// for fillSecrets.
+// provide gives an assignment its secrets, its configs and its rights to images, and returns the values of the secrets
+// by name. declared is as for fillSecrets.
 func (a assigner) provide(
 	as *api.Assignment, svc *api.Service, names api.TaskNames, declared []string,
 ) map[string]string {
+	as.ImageRights = access.ImageRights(a.view, svc.Stack, as.Spec)
 	values, secrets := map[string]string{}, []*api.TaskFile(nil)
 	for _, ref := range as.Spec.GetSecrets() {
 		f := a.secret(svc, ref)

@@ -34,7 +34,7 @@ func (s *Space) isolated(as *api.Assignment, data Data) (*task.Task, error) {
 	t := &task.Task{
 		ID: s.taskID(), Cluster: s.r.cfg.Cluster, Stack: as.Stack, Service: as.Service, Version: as.Version,
 		Job: as.Mode == api.ModeJob, Spec: spec, Files: as.Files, SecretEnv: as.SecretEnv, Secrets: as.SecretValues,
-		Claims: map[string]task.Claim{},
+		Claims: map[string]task.Claim{}, ImageRights: as.ImageRights,
 	}
 	isDocker := spec.Runtime == api.RuntimeDocker
 	if isDocker {

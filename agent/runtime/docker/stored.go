@@ -57,6 +57,10 @@ func (r *Runtime) provideImage(ctx context.Context, t *task.Task, progress func(
 		return err
 	}
 	if ref == nil {
+		// This comes first, as ensureImage may tag what it finds. A team must not pull or tag one of orch's names.
+		if err := r.checkImage(ctx, t); err != nil && !absent(err) || isRestricted(t) && isBuiltName(t.Spec.Image) {
+			return err
+		}
 		return r.withRoom(ctx, func() error { return r.ensureImage(ctx, t.Stack, t.Spec.Image, t.Spec.Pull, progress) })
 	}
 	defer r.loader.Watch(ref.Id, t.Spec.Image, progress)()

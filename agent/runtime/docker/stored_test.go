@@ -55,6 +55,7 @@ func TestStoredImages(t *testing.T) {
 		"a load waits for a lost layer":           (*storedNode).awaitsLayer,
 		"concurrent loads fetch a layer once":     (*storedNode).loadsOnce,
 		"the holder of sidecars runs the image":   (*storedNode).holds,
+		"a team can't name another's image":       (*storedNode).keepsTeamsApart,
 		"prefetch and supply":                     (*storedNode).prefetchesAndSupplies,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,0 +1,52 @@
+package docker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"orch/agent/image"
+	"orch/agent/image/clean"
+	"orch/agent/task"
+)
+
+// isRestricted reports whether an operator who is limited to stacks has chosen the name of a task's image.
+func isRestricted(t *task.Task) bool {
+	return t.ImageRights != nil && len(t.Spec.Images) == 0 && !slices.Contains(t.ImageRights.Names, t.Spec.Image)
+}
+
+// isBuiltName reports whether a name is one that orch gives to built images, on a node or where it builds them.
+func isBuiltName(name string) bool {
+	return strings.HasPrefix(name, image.Repository) || strings.HasPrefix(name, "localhost/orch/build")
+}
+
+// checkImage returns an error unless a task may run the image that Docker finds by its name now. If there is none, the
+// error is absent, unless it is a name that must not be pulled.
+func (r *Runtime) checkImage(ctx context.Context, t *task.Task) error {
+	if !isRestricted(t) {
+		return nil
+	}
+	ref := t.Spec.Image
+	switch info, err := r.docker.ImageInspect(ctx, ref); {
+	case absent(err) && isBuiltName(ref):
+		return fmt.Errorf("image %q is not on this node, and its name is never pulled: use build()", ref)
+	case err != nil:
+		return r.plain(err)
+	case !mayRun(ref, namesOf(info.RepoTags, info.RepoDigests), t.ImageRights.Ids):
+		return fmt.Errorf("an operator who is limited to stacks may not run %q, which may be another stack's image: "+
+			"build the image in this stack, or name one from a registry with its tag", ref)
+	}
+	return nil
+}
+
+// mayRun reports whether ref may stand for an image with these names. own has the ids of the stored images that it may.
+func mayRun(ref string, names, own []string) bool {
+	switch {
+	case slices.ContainsFunc(own, func(id string) bool { return slices.Contains(names, image.Tag(id)) }):
+		return true
+	case !isBuiltName(ref) && slices.Contains(names, clean.Name(ref)):
+		return true // otherwise a stack could take redis:8 from all others, by pushing it as its own
+	}
+	return len(names) > 0 && !slices.ContainsFunc(names, isBuiltName) // an image without a name may have lost orch's
+}
