@@ -114,6 +114,9 @@ func (r *run) orch(
 	if s.Addr == "" {
 		script = GuessedVariable + "=1 " + script
 	}
+	if command == "restore" { // it downloads all images in silence, and notices by itself if restic stalls
+		return s.shell.WithoutTimeout().Output(ctx, script, stdin, args...)
+	}
 	return s.shell.Output(ctx, script, stdin, args...)
 }
 

@@ -2,6 +2,7 @@ package sshexec
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -28,7 +29,6 @@ type credentials struct {
 // attempt is one try to authenticate.
 type attempt struct {
 	methods []ssh.AuthMethod
-	agent   net.Conn // nil: none
 
 	mu    sync.Mutex
 	notes []error // why keys could not be used
@@ -40,14 +40,8 @@ func (a *attempt) note(err error) {
 	a.notes = append(a.notes, err)
 }
 
-func (a *attempt) close() {
-	if a.agent != nil {
-		a.agent.Close()
-	}
-}
-
-// attempt collects the methods to authenticate at a target.
-func (c *credentials) attempt(t *target) *attempt {
+// attempt collects the methods to authenticate at a target. They stop waiting for the ssh-agent when ctx ends.
+func (c *credentials) attempt(ctx context.Context, t *target) *attempt {
 	a := &attempt{}
 	var held []ssh.Signer
 	if t.agent != "" {
@@ -55,7 +49,7 @@ func (c *credentials) attempt(t *target) *attempt {
 		if err != nil {
 			a.note(fmt.Errorf("ssh-agent: %w", err))
 		} else {
-			a.agent = conn
+			context.AfterFunc(ctx, func() { conn.Close() })
 			if held, err = agent.NewClient(conn).Signers(); err != nil {
 				a.note(fmt.Errorf("ssh-agent: %w", err))
 			}

@@ -1,6 +1,7 @@
 package sshexec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,11 +33,9 @@ func (c *client) last() *ssh.Client {
 func (c *client) add(next *ssh.Client, alive time.Duration, hostKey string) {
 	c.chain = append(c.chain, next)
 	c.hostKey = hostKey
-	if alive > 0 {
-		ctx, cancel := context.WithCancel(context.Background())
-		c.stop = append(c.stop, cancel)
-		c.alive.Go(func() { keepAlive(ctx, next, alive) })
-	}
+	ctx, cancel := context.WithCancel(context.Background())
+	c.stop = append(c.stop, cancel)
+	c.alive.Go(func() { keepAlive(ctx, next, alive) })
 }
 
 // unanswered is how many keepalives may be without an answer.
@@ -73,7 +72,49 @@ func keepAlive(ctx context.Context, c *ssh.Client, every time.Duration) {
 	}
 }
 
+// Run returns when ctx ends, without waiting for the session: sshd keeps that open for as long as its command runs.
 func (c *client) Run(ctx context.Context, command string, stdin io.Reader, stdout, stderr io.Writer) (int, error) {
+	out, errs := &detachable{to: stdout}, &detachable{to: stderr}
+	defer out.detach()
+	defer errs.detach()
+	var exit int
+	ended := make(chan error, 1)
+	go func() { // ends with the session, or with the connection
+		var err error
+		exit, err = c.run(ctx, command, stdin, out, errs)
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return exit, err
+	case <-ctx.Done():
+	}
+	select {
+	case <-ended:
+	case <-time.After(time.Second): // for the signal to take effect
+	}
+	return 0, ctx.Err()
+}
+
+// detachable is a writer that drops its input once it has no destination.
+type detachable struct {
+	mu sync.Mutex
+	to io.Writer
+}
+
+func (d *detachable) Write(p []byte) (int, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return cmp.Or(d.to, io.Discard).Write(p)
+}
+
+func (d *detachable) detach() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.to = nil
+}
+
+func (c *client) run(ctx context.Context, command string, stdin io.Reader, stdout, stderr io.Writer) (int, error) {
 	s, err := c.last().NewSession()
 	if err != nil {
 		return 0, fmt.Errorf("the SSH connection is lost: %w", err)

@@ -33,17 +33,14 @@ type target struct {
 	hashKnown  bool     // HashKnownHosts: hash the names of new entries
 	jumps      []string // [user@]host[:port]
 	timeout    time.Duration
-	alive      time.Duration // 0: no keepalives
+	alive      time.Duration // between keepalives
 	hostKey    string        // the only one to accept; empty: known_hosts decides
 	system     string        // why only the system's ssh can reach it; empty: Go's client can
 }
 
 func (t *target) address() string { return net.JoinHostPort(t.host, strconv.Itoa(t.port)) }
 
-const (
-	defaultPort    = 22
-	defaultTimeout = 15 * time.Second
-)
+const defaultPort = 22
 
 // configuration is the user's file and the system's; the values of the first
 // win.
@@ -152,7 +149,7 @@ func (c *configuration) lookup(name, alias string, port int) *target {
 	get := func(key string) string { return c.get(alias, key) }
 	t := &target{
 		alias: alias, user: name, host: alias, port: port,
-		keyAlias: get("HostKeyAlias"), timeout: defaultTimeout,
+		keyAlias: get("HostKeyAlias"), timeout: defaultTimeout, alive: defaultAlive,
 	}
 	if h := get("HostName"); h != "" {
 		t.host = strings.ReplaceAll(strings.ReplaceAll(h, "%h", alias), "%%", "%")

@@ -139,7 +139,9 @@ func (d *Dialer) dialGo(ctx context.Context, t *target) (*client, error) {
 
 // connect adds one hop to the chain. The host key algorithms apply to a pinned key; nil means the defaults.
 func (d *Dialer) connect(ctx context.Context, c *client, t *target, algorithms []string) error {
-	ctx, cancel := context.WithTimeout(ctx, t.timeout)
+	login, endLogin := withLoginTimeout(ctx)
+	defer endLogin()
+	ctx, cancel := context.WithTimeout(login, t.timeout)
 	defer cancel()
 	var conn net.Conn
 	var err error
@@ -159,9 +161,9 @@ func (d *Dialer) connect(ctx context.Context, c *client, t *target, algorithms [
 	if t.hostKey == "" {
 		algorithms = v.algorithms()
 	}
-	a := d.creds.attempt(t)
-	defer a.close()
-	// The timeout ends with the server's host key: after it, a human may be typing.
+	a := d.creds.attempt(login, t)
+	defer context.AfterFunc(login, func() { conn.Close() })()
+	// The shorter timeout ends with the server's host key: after it, a human may be typing.
 	greeted := make(chan struct{})
 	var once sync.Once
 	stop := context.AfterFunc(ctx, func() {
@@ -185,6 +187,8 @@ func (d *Dialer) connect(ctx context.Context, c *client, t *target, algorithms [
 		var pin *pinError
 		var negotiation *ssh.AlgorithmNegotiationError
 		switch {
+		case login.Err() != nil:
+			return context.Cause(login)
 		case errors.As(err, &key):
 			return key
 		case errors.As(err, &pin):

@@ -79,6 +79,7 @@ func (d *Dialer) startMaster(
 			"LogLevel=INFO")...) // a quieter ssh does not say that the host has no such key
 	}
 	s.flags = append(s.flags, options(strict, "ControlPath="+filepath.Join(dir, control),
+		fmt.Sprintf("ServerAliveInterval=%d", int(t.alive.Seconds())),
 		fmt.Sprintf("ConnectTimeout=%d", int(t.timeout.Seconds())))...)
 	batch := "BatchMode=yes"
 	if d.Ask != nil {
@@ -124,6 +125,8 @@ func options(settings ...string) []string {
 
 // wait waits for the master's socket.
 func (s *system) wait(ctx context.Context) error {
+	ctx, cancel := withLoginTimeout(ctx)
+	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -134,7 +137,7 @@ func (s *system) wait(ctx context.Context) error {
 		case <-s.ended:
 			return fmt.Errorf("ssh ended%s", because(s.stderr.String()))
 		case <-ctx.Done():
-			return ctx.Err()
+			return context.Cause(ctx)
 		case <-tick.C:
 		}
 	}

@@ -2,11 +2,13 @@ package sshexec
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"strings"
+	"time"
 
 	"orch/internal/shellwords"
 )
@@ -28,8 +30,16 @@ type Transport interface {
 // the user who logged in for root; Root finds out.
 type Shell struct {
 	Transport
-	sudo     string // the command that runs another one as root; empty: the user is root
-	password string // for sudo's standard input; empty: sudo asks for none
+	sudo      string // the command that runs another one as root; empty: the user is root
+	password  string // for sudo's standard input; empty: sudo asks for none
+	noTimeout bool
+}
+
+// WithoutTimeout returns a Shell whose Output waits for as long as the host is alive, for a script that limits its own
+// waits.
+func (s Shell) WithoutTimeout() *Shell {
+	s.noTimeout = true
+	return &s
 }
 
 // mark ends what sudo may read of standard input: whether it asks for the
@@ -42,13 +52,24 @@ const environment = "PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bi
 
 // Output runs a POSIX script as root, with args as $1 and on, and returns its
 // standard output. An exit code other than 0 is an error with the last line
-// that the script printed.
+// that the script printed. So is a script that is silent for scriptTimeout.
 func (s *Shell) Output(ctx context.Context, script string, stdin io.Reader, args ...string) (string, error) {
-	var out bytes.Buffer
-	exit, errs, err := s.RunScript(ctx, script, stdin, &out, args...)
-	switch {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	moved := io.Discard
+	if !s.noTimeout {
+		timer := time.AfterFunc(scriptTimeout, func() { cancel(errSilent) })
+		defer timer.Stop()
+		moved = notifier(func() { timer.Reset(scriptTimeout) })
+	}
+	if stdin != nil {
+		stdin = io.TeeReader(stdin, moved)
+	}
+	var out, stderr bytes.Buffer
+	exit, err := s.run(ctx, script, stdin, io.MultiWriter(&out, moved), io.MultiWriter(&stderr, moved), args)
+	switch errs := stderr.String(); {
 	case err != nil:
-		return "", err
+		return "", cmp.Or(context.Cause(ctx), err)
 	case exit != 0:
 		if strings.TrimSpace(errs) == "" {
 			errs = out.String()
@@ -72,10 +93,18 @@ func (e *exitError) Error() string {
 }
 
 // RunScript is Output for callers that stream standard output or need the exit
-// code. It also returns what the script wrote to standard error.
+// code. It also returns what the script wrote to standard error, and has no timeout.
 func (s *Shell) RunScript(
 	ctx context.Context, script string, stdin io.Reader, stdout io.Writer, args ...string,
 ) (exit int, stderr string, err error) {
+	var errs bytes.Buffer
+	exit, err = s.run(ctx, script, stdin, stdout, &errs, args)
+	return exit, errs.String(), err
+}
+
+func (s *Shell) run(
+	ctx context.Context, script string, stdin io.Reader, stdout, stderr io.Writer, args []string,
+) (exit int, err error) {
 	script = environment + script
 	if s.password != "" {
 		script = fmt.Sprintf("while IFS= read -r line && [ \"$line\" != %s ]; do :; done\n", mark) + script
@@ -93,9 +122,7 @@ func (s *Shell) RunScript(
 	if s.sudo != "" {
 		command = s.sudo + " " + command
 	}
-	var errs bytes.Buffer
-	exit, err = s.Run(ctx, command, stdin, stdout, &errs)
-	return exit, errs.String(), err
+	return s.Run(ctx, command, stdin, stdout, stderr)
 }
 
 // lastLine returns the last line of a program's output.
