@@ -16,12 +16,13 @@ import (
 )
 
 const (
-	interruptTimeout = 10 * time.Second // how long restic has to release its lock before it is killed
-	leastTraffic     = 256 << 10        // bytes that count as progress; retries and keepalives move fewer
-	niceness         = 10
+	interruptTimeout    = 10 * time.Second // how long restic has to release its lock before it is killed
+	leastTraffic        = 256 << 10        // bytes that count as progress; retries and keepalives move fewer
+	defaultStallTimeout = 5 * time.Minute
+	niceness            = 10
 )
 
-func (r Repository) stallTimeout() time.Duration { return cmp.Or(r.StallTimeout, 5*time.Minute) }
+func (r Repository) stallTimeout() time.Duration { return cmp.Or(r.StallTimeout, defaultStallTimeout) }
 
 // call is one run of restic.
 type call struct {

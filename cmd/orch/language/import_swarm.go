@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -161,12 +162,21 @@ func inspect(ctx context.Context, command, ids []string) (all []map[string]any, 
 	return all, nil
 }
 
+// dockerTimeout is how long a docker command may take. It leaves time for the prompts of an ssh:// host.
+const dockerTimeout = 10 * time.Minute
+
 func docker(ctx context.Context, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, dockerTimeout,
+		fmt.Errorf("no response within %s: check Docker with `docker info`", dockerTimeout))
+	defer cancel()
 	cmd := exec.CommandContext(ctx, "docker", args...)
 	var out, problem bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &problem
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &problem, time.Second
 	err := cmd.Run()
 	switch text := strings.TrimSpace(problem.String()); {
+	case errors.Is(err, exec.ErrWaitDelay): // it has succeeded, and left an ssh behind
+	case err != nil && ctx.Err() != nil:
+		return nil, fmt.Errorf("docker %s %s: %w", args[0], args[1], context.Cause(ctx))
 	case errors.Is(err, exec.ErrNotFound):
 		return nil, errors.New("the docker command is missing: run this on a manager of the Swarm")
 	case strings.Contains(text, "not a swarm manager"):

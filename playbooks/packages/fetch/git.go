@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"orch/internal/wake"
@@ -94,9 +95,22 @@ func git(ctx context.Context, dir string, args ...string) ([]byte, error) {
 }
 
 func runGit(ctx context.Context, dir string, args []string) ([]byte, error) {
-	cmd := gitCommand(ctx, dir, args...)
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	cmd, received := gitCommand(ctx, dir, args...), ""
+	if args[0] == "fetch" { // git copies what it receives to this file
+		received, _ = filepath.Abs(filepath.Join(dir, "received"))
+		cmd.Env = append(cmd.Env, "GIT_TRACE_PACKFILE="+received)
+	}
+	watch.Go(func() {
+		if awaitStall(ctx, received) {
+			cancel(errGitStalled)
+		}
+	})
 	if (args[0] == "fetch" || args[0] == "ls-remote") && !hasOwnSSH(ctx, dir) {
-		cmd.Env = append(cmd.Env, "GIT_SSH_COMMAND=ssh -o BatchMode=yes -o ConnectTimeout=15")
+		cmd.Env = append(cmd.Env, "GIT_SSH_COMMAND=ssh -o BatchMode=yes -o ConnectTimeout=15 -o ServerAliveInterval=30")
 	}
 	var out, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &stderr
@@ -105,7 +119,7 @@ func runGit(ctx context.Context, dir string, args []string) ([]byte, error) {
 	case err == nil:
 		return out.Bytes(), nil
 	case ctx.Err() != nil:
-		return nil, ctx.Err()
+		return nil, context.Cause(ctx)
 	case errors.Is(err, exec.ErrNotFound):
 		return nil, errors.New("git isn't installed: install it, or use an archive or a registry")
 	}

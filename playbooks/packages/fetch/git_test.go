@@ -1,12 +1,15 @@
 package fetch
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // gitHome gives the test its own git configuration and a repository with the tag v1.0.0.
@@ -70,4 +73,27 @@ func TestGitSettings(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestGitStalls(t *testing.T) {
+	home, repo := gitHome(t)
+	shell(t, "git init -q --bare bare")
+	_, err := git(t.Context(), home+"/bare", "fetch", "--quiet", "--depth=1", "file://"+repo, "refs/tags/v1.0.0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	shell(t, "test -s bare/received")
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			defer cancel()
+			for size := range int64(3) {
+				time.Sleep(gitStallTimeout - time.Minute)
+				os.Truncate("bare/received", 1<<20+size)
+			}
+		}()
+		if awaitStall(ctx, "bare/received") || !awaitStall(t.Context(), "bare/received") {
+			t.Error("a fetch must stall if and only if it receives nothing")
+		}
+	})
 }

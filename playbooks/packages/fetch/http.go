@@ -19,6 +19,9 @@ const (
 	firstWait = 250 * time.Millisecond
 )
 
+// requestTimeout is how long a request may take, with its retries and its response.
+const requestTimeout = 10 * time.Minute
+
 // http returns a client that repeats requests after 429, 5xx and broken connections.
 func (c *Client) http() *http.Client {
 	policy := &retry.GenericPolicy{
@@ -27,7 +30,7 @@ func (c *Client) http() *http.Client {
 	}
 	return &http.Client{
 		Transport: &retry.Transport{Base: c.Transport, Policy: func() retry.Policy { return policy }},
-		Timeout:   10 * time.Minute,
+		Timeout:   requestTimeout,
 		CheckRedirect: func(next *http.Request, before []*http.Request) error {
 			if before[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
 				return fmt.Errorf("it redirects to %s, which isn't encrypted", next.URL.Redacted())

@@ -17,9 +17,9 @@ import (
 	"oras.land/oras-go/v2/errdef"
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
-	"oras.land/oras-go/v2/registry/remote/credentials"
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
+	"orch/internal/dockerlogin"
 	"orch/playbooks/packages"
 )
 
@@ -58,12 +58,13 @@ func dockerCredential(ctx context.Context, host string) (auth.Credential, error)
 	if _, err := os.UserHomeDir(); err != nil && os.Getenv("DOCKER_CONFIG") == "" {
 		return auth.EmptyCredential, nil // there is no configuration to read
 	}
-	store, err := credentials.NewStoreFromDocker(credentials.StoreOptions{})
+	c, err := dockerlogin.Read(ctx, host)
 	if err != nil {
-		return auth.EmptyCredential, fmt.Errorf(
-			"cannot read Docker's configuration: %w: repair the file, or set DOCKER_CONFIG to another folder", err)
+		return auth.EmptyCredential, fmt.Errorf("%w: repair that, or set DOCKER_CONFIG to another folder", err)
 	}
-	return credentials.Credential(store)(ctx, host)
+	return auth.Credential{
+		Username: c.Username, Password: c.Password, RefreshToken: c.IdentityToken, AccessToken: c.RegistryToken,
+	}, nil
 }
 
 func (c *Client) ociVersions(ctx context.Context, address string) ([]string, error) {
