@@ -204,3 +204,13 @@ func TestTasksRunOnlyOnPlatformsWithAnImage(t *testing.T) {
 		require.Contains(t, reasons, "1 node is linux/amd64, for which no image was built")
 	}
 }
+
+func TestCachesAreNoChange(t *testing.T) {
+	s := newShop(t)
+	s.web.Task.Build.CacheTo = []string{"cache:main"}
+	s.run(s.push("s", "1", amd64, "src"))
+	s.web.Task.Build = &api.BuildSpec{Context: ".", CacheFrom: []string{"cache:branch"}}
+	r, err := s.Plan(t.Context(), connect.NewRequest(&api.PlanRequest{Bundle: &api.Bundle{}}))
+	require.NoError(t, err)
+	require.Empty(t, r.Msg.Plan.Changes)
+}

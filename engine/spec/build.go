@@ -8,6 +8,9 @@ import (
 	"orch/engine/api"
 )
 
+// ImageContext starts a named context of a build that is an image instead of a folder.
+const ImageContext = "docker-image://"
+
 // Build is a build with the services that run its image. A sidecar counts as a service, as in Programs.
 type Build struct {
 	Key      string
@@ -16,7 +19,7 @@ type Build struct {
 }
 
 // BuildKey identifies a build among those of its stack: equal declarations have the same key.
-func BuildKey(b *api.BuildSpec) string { return Hash(b)[:12] }
+func BuildKey(b *api.BuildSpec) string { return Hash(WithoutCaches(b))[:12] }
 
 // BuildName returns what TaskSpec.image says for a build: "build:.", "build:api/Dockerfile.prod" or "build:app:dev".
 func BuildName(b *api.BuildSpec) string {
@@ -43,6 +46,7 @@ func Builds(s *api.StackSpec) []*Build {
 			byKey[key] = &Build{Key: key, Spec: svc.Task.Build}
 			all = append(all, byKey[key])
 		}
+		byKey[key].addCaches(svc.Task.Build)
 		byKey[key].Services = append(byKey[key].Services, svc)
 	}
 	return all

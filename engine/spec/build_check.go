@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -40,6 +41,7 @@ func isPlatform(s string) bool {
 
 var (
 	buildWord     = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.-]*$`)
+	imageWord     = regexp.MustCompile(`^[a-z0-9][a-z0-9_./-]*([:@][a-zA-Z0-9_./:@-]+)?$`)
 	storedImageID = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 )
 
@@ -56,6 +58,8 @@ func CheckBuild(b *api.BuildSpec) error {
 		return errors.New("give exactly one of context, image and command")
 	case b.Context == "" && (b.Dockerfile != "" || b.Target != "" || len(b.Args)+len(b.Secrets) > 0):
 		return errors.New("dockerfile, target, args and secrets need a context")
+	case b.Context == "" && len(b.Contexts)+len(b.Ssh)+len(b.CacheFrom)+len(b.CacheTo) > 0:
+		return errors.New("contexts, ssh, cache_from and cache_to need a context")
 	case len(b.Command) > 0 && b.Command[0] == "":
 		return errors.New("command must start with a program")
 	case strings.HasPrefix(b.Image, "-"):
@@ -76,10 +80,27 @@ func CheckBuild(b *api.BuildSpec) error {
 			return fmt.Errorf("platforms must be sorted, distinct and like linux/arm64, which %q is not", p)
 		}
 	}
-	if err := checkBuildSecrets(b.Secrets); err != nil {
-		return err
+	for _, cache := range slices.Concat(b.CacheFrom, b.CacheTo) {
+		if _, err := ParseBuildCache(cache); err != nil {
+			return err
+		}
 	}
-	return checkBuildPaths(b)
+	return cmp.Or(checkBuildSecrets(b.Secrets), checkBuildSSH(b.Ssh), checkBuildPaths(b))
+}
+
+func checkBuildSSH(all []string) error {
+	seen := map[string]bool{}
+	for _, ssh := range all {
+		id, file, hasFile := strings.Cut(ssh, "=")
+		switch {
+		case !buildWord.MatchString(id) || hasFile && file == "" || strings.Contains(file, ","):
+			return fmt.Errorf(`ssh has %q: write "default" for your agent, or "ID=PATH" for one key`, ssh)
+		case seen[id]:
+			return fmt.Errorf("ssh has the id %q twice", id)
+		}
+		seen[id] = true
+	}
+	return nil
 }
 
 func checkBuildSecrets(secrets []*api.BuildSecret) error {
@@ -99,20 +120,33 @@ func checkBuildSecrets(secrets []*api.BuildSecret) error {
 // checkBuildPaths checks the form of a build's paths, and that a package's build stays in its folder. Only the machine
 // that builds can see links.
 func checkBuildPaths(b *api.BuildSpec) error {
-	for _, p := range []string{b.Context, b.Dockerfile, b.Within} {
+	folders := []string{b.Context}
+	for _, name := range slices.Sorted(maps.Keys(b.Contexts)) {
+		switch value, isImage := strings.CutPrefix(b.Contexts[name], ImageContext); {
+		case !imageWord.MatchString(name):
+			return fmt.Errorf("contexts has the name %q: use a lowercase name, like that of an image", name)
+		case value == "" || isImage && !imageWord.MatchString(value):
+			return fmt.Errorf("the context %q must be a folder, or %s and an image's name", name, ImageContext)
+		case !isImage:
+			folders = append(folders, value)
+		}
+	}
+	for _, p := range append(folders, b.Dockerfile, b.Within) {
 		if p != "" && (path.IsAbs(p) || p != path.Clean(p) || strings.ContainsAny(p, "\\\x00")) {
 			return fmt.Errorf("%q is not a clean relative path", p)
 		}
 	}
-	inside := func(p string) bool {
+	isOutside := func(p string) bool {
 		rest, ok := strings.CutPrefix(p+"/", b.Within+"/")
-		return ok && !strings.HasPrefix(rest, "../")
+		return !ok || strings.HasPrefix(rest, "../")
 	}
 	switch {
 	case b.Within == "":
 	case b.Context == "" || len(b.Secrets) > 0:
 		return errors.New("a package's build can't run commands, or use your images, variables or files")
-	case !inside(b.Context) || !inside(path.Join(b.Context, b.Dockerfile)):
+	case len(b.Ssh)+len(b.CacheFrom)+len(b.CacheTo) > 0:
+		return errors.New("a package's build can't use your SSH keys or caches")
+	case slices.ContainsFunc(folders, isOutside) || isOutside(path.Join(b.Context, b.Dockerfile)):
 		return errors.New("a package can't build from outside its own folder")
 	}
 	return nil

@@ -31,6 +31,7 @@ func (d *Draft) fillBuilds(v state.View) error {
 		d.builds = append(d.builds, planned)
 		for _, svc := range build.Services {
 			svc.Task.Images, svc.Task.Image = images, builtName(build.Spec, images)
+			svc.Task.Build = spec.WithoutCaches(svc.Task.Build)
 		}
 	}
 	return nil
