@@ -14,7 +14,20 @@ import (
 // advise names the files in the context that change without a change to the program, or that are confidential. The
 // build can read them, so the hash can't leave them out.
 func (j *job) advise() {
-	files := []string{filepath.Join(j.inputs.context, ".git"), j.Playbook}
+	var files []string
+	for _, f := range j.inputs.folders {
+		files = append(files, filepath.Join(f.path, ".git"))
+	}
+	files = append(files, j.Playbook)
+	for _, ssh := range j.Spec.Ssh {
+		_, key := j.inputs.sshFile(ssh)
+		files = append(files, key)
+	}
+	for _, text := range j.Spec.CacheTo {
+		if c, err := spec.ParseBuildCache(text); err == nil && c.Value("dest") != "" {
+			files = append(files, resolve(j.inputs.dir, c.Value("dest")))
+		}
+	}
 	for _, secret := range j.Spec.Secrets {
 		if secret.File != "" {
 			files = append(files, resolve(j.inputs.dir, secret.File))
@@ -39,27 +52,38 @@ func AdviseOn(log io.Writer, stack *api.StackSpec, dir, file string) {
 }
 
 func (in *inputs) advise(log io.Writer, files ...string) {
-	var lines []string
-	for _, file := range files {
-		if path, isHashed := in.find(file); isHashed {
-			lines = append(lines, path)
+	for _, f := range in.folders {
+		var lines []string
+		for _, file := range files {
+			if path, isHashed := in.findIn(f, file); isHashed {
+				lines = append(lines, path)
+			}
 		}
-	}
-	if len(lines) > 0 {
-		fmt.Fprintf(log, "Note: %s can copy these files into its image, and each change to them causes a new build.\n"+
-			"Unless the image needs them, add them to %s:\n  %s\n",
-			spec.BuildName(in.spec), in.ignoreFiles()[0], strings.Join(lines, "\n  "))
+		if len(lines) > 0 {
+			fmt.Fprintf(log, "Note: %s can copy these files into its image, and each change to them causes a new "+
+				"build.\nUnless the image needs them, add them to %s:\n  %s\n",
+				spec.BuildName(in.spec), in.fileToEdit(buildKit, f), strings.Join(lines, "\n  "))
+		}
 	}
 }
 
-// find returns the path of a file in the context, and whether it is a part of the source.
+// find returns the path of a file in its context, and whether it is a part of the source.
 func (in *inputs) find(file string) (path string, isHashed bool) {
+	for _, f := range in.folders {
+		if path, isHashed = in.findIn(f, file); isHashed {
+			break
+		}
+	}
+	return path, isHashed
+}
+
+func (in *inputs) findIn(f folder, file string) (path string, isHashed bool) {
 	folder, err := realPath(filepath.Dir(file))
 	if err != nil || !exists(file) {
 		return "", false
 	}
-	path, isInside := below(in.context, filepath.Join(folder, filepath.Base(file)))
-	rules, err := in.filters()
+	path, isInside := below(f.path, filepath.Join(folder, filepath.Base(file)))
+	rules, err := readFilters(in.fileToEdit(buildKit, f))
 	if err != nil || !isInside {
 		return "", false
 	}

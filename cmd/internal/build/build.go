@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -72,21 +73,15 @@ func Run(ctx context.Context, store Store, stack *api.StackSpec, o Options) ([]R
 func runAll(ctx context.Context, store Store, stack string, builds []*spec.Build, o Options) ([]Result, error) {
 	var jobs []*job
 	var results []Result
-	sources := map[string]string{}
+	local := localImages{}
 	for _, b := range builds {
-		j := &job{Options: o, Build: b, store: store, stack: stack, name: spec.BuildName(b.Spec)}
+		j := &job{Options: o, Build: b, store: store, stack: stack, name: spec.BuildName(b.Spec), local: local}
 		if err := j.identify(ctx); err != nil {
 			return nil, j.failed(ctx, err)
 		}
-		if j.source != "" {
-			sources[b.Key] = j.source
-		}
 		jobs = append(jobs, j)
 	}
-	if len(jobs) == 0 {
-		return nil, nil
-	}
-	found, err := store.Find(ctx, sources)
+	found, err := find(ctx, store, jobs)
 	if err != nil {
 		return nil, err
 	}
@@ -106,12 +101,14 @@ type job struct {
 	*spec.Build
 	store       Store
 	stack, name string
+	local       localImages
 
-	source  string                // as in api.Image; empty for a command, whose inputs are unknown
-	inputs  *inputs               // of a build with a context
-	stamp   stamp                 // of inputs, before the build
-	imageID string                // in Docker, of a build that names an image
-	archive *imagearchive.Archive // the latest one, which may serve further platforms; nil: none
+	sources   []string              // to look for, as in api.Image; a command has none, as its inputs are unknown
+	baseNames []string              // of the images that its Dockerfile uses
+	inputs    *inputs               // of a build with a context
+	stamp     stamp                 // of inputs, before the build
+	imageID   string                // in Docker, of a build that names an image
+	archive   *imagearchive.Archive // the latest one, which may serve further platforms; nil: none
 }
 
 // identify finds the source of the build.
@@ -123,12 +120,9 @@ func (j *job) identify(ctx context.Context) (err error) {
 	case len(b.Command) > 0:
 	case b.Image != "":
 		j.imageID, err = docker{log: j.Log}.imageID(ctx, b.Image)
-		j.source = dockerSource(j.imageID)
+		j.sources = []string{dockerSource(j.imageID)}
 	default:
-		if j.inputs, err = locate(j.Dir, b); err == nil {
-			j.stamp, err = j.inputs.scan(ctx)
-			j.source = j.stamp.source
-		}
+		err = j.identifyContext(ctx)
 	}
 	return err
 }
@@ -142,6 +136,7 @@ func (j *job) run(ctx context.Context, found *api.FoundImages) (Result, error) {
 	for _, svc := range j.Services {
 		r.Services = append(r.Services, svc.Name)
 	}
+	j.dropOutdated(ctx, found)
 	var missing []string
 	r.Images, missing = decide(j.Spec, found, j.Rebuild)
 	switch {
@@ -156,6 +151,7 @@ func (j *job) run(ctx context.Context, found *api.FoundImages) (Result, error) {
 		r.Unbuilt = missing
 		return r, nil
 	}
+	j.adopt(ctx, r.Images)
 	defer j.closeArchive()
 	for _, platform := range missing {
 		image, err := j.produce(ctx, platform)
@@ -182,28 +178,9 @@ func (j *job) produce(ctx context.Context, platform string) (*api.Image, error) 
 		}
 		return j.push(ctx, platform, nil)
 	case j.Spec.Image != "":
-		return j.export(ctx, docker{log: j.Log}, j.imageID, platform, []string{j.source})
+		return j.export(ctx, docker{log: j.Log}, j.imageID, platform, j.sources)
 	}
 	return j.build(ctx, platform)
-}
-
-func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
-	fmt.Fprintf(j.Log, "Building %s for %s.\n", j.name, platform)
-	d := docker{host: j.Builders[platform], log: j.Log}
-	id, release, err := d.build(ctx, j.inputs, platform, cacheTag(j.stack, j.Spec, platform), j.Rebuild)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	sources := []string{dockerSource(id)}
-	// A scan that fails has met a change as well, such as a file that was just removed.
-	if after, err := j.inputs.scan(ctx); err == nil && after == j.stamp {
-		sources = append(sources, j.source)
-	} else if ctx.Err() == nil {
-		fmt.Fprintf(j.Log, "The files of %s changed during the build, so the next run builds it again.\n", j.name)
-	}
-	j.closeArchive()
-	return j.export(ctx, d, id, platform, sources)
 }
 
 // export pushes an image of a Docker. It saves the image only if the cluster doesn't have it.
@@ -232,6 +209,11 @@ func (j *job) push(ctx context.Context, platform string, sources []string) (*api
 	case len(images) > 1:
 		return nil, fmt.Errorf("the archive holds %d images for %s, but must hold one", len(images), platform)
 	case len(images) == 1:
+		if j.inputs != nil {
+			if err := checkPrograms(images[0], architecture(platform) != runtime.GOARCH); err != nil {
+				return nil, err
+			}
+		}
 		return j.store.Push(ctx, j.name, images[0], sources)
 	}
 	var has []string

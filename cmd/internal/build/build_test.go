@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/cmd/internal/push"
 	"orch/engine/api"
@@ -26,7 +27,8 @@ import (
 type memory struct {
 	stack     *api.StackSpec
 	platforms []string
-	images    []*api.Image // newest first
+	images    []*api.Image    // newest first
+	files     map[string]tree // by the id of an image
 	pushes    int
 	isLost    bool // no engine has the layers
 }
@@ -47,8 +49,12 @@ func (m *memory) Find(_ context.Context, sources map[string]string) (map[string]
 
 func (m *memory) Push(_ context.Context, _ string, image *imagearchive.Image, sources []string) (*api.Image, error) {
 	m.pushes, m.isLost = m.pushes+1, false
-	m.images = slices.Insert(m.images, 0, &api.Image{Id: image.ID, Platform: image.Platform, Sources: sources})
-	return m.images[0], nil
+	m.images = slices.Insert(m.images, 0, &api.Image{
+		Id: image.ID, Platform: image.Platform, Config: image.JSON, Sources: sources, PushedAt: timestamppb.Now(),
+	})
+	files, err := filesOf(image)
+	m.files[image.ID] = files
+	return m.images[0], err
 }
 
 func (m *memory) Tag(_ context.Context, image *api.Image, sources []string) (*api.Image, error) {
@@ -58,6 +64,8 @@ func (m *memory) Tag(_ context.Context, image *api.Image, sources []string) (*ap
 	image.Sources = append(image.Sources, sources...)
 	return image, nil
 }
+
+const native = "linux/" + runtime.GOARCH
 
 var stackName = "test-" + strings.ToLower(rand.Text())
 
@@ -76,7 +84,8 @@ type project struct {
 
 func newProject(t *testing.T, files tree, platforms ...string) *project {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	return &project{T: t, memory: memory{platforms: platforms}, dir: files.write(t, t.TempDir())}
+	m := memory{platforms: platforms, files: map[string]tree{}}
+	return &project{T: t, memory: m, dir: files.write(t, t.TempDir())}
 }
 
 func (p *project) Write(b []byte) (int, error) {
@@ -110,24 +119,25 @@ func needDocker(t *testing.T) {
 		t.Skip(err)
 	}
 	t.Cleanup(func() {
-		ids, err := output(exec.Command("docker", "image", "ls", "-aq", "--filter", "label=orch.test="+stackName))
+		ids, err := docker{}.output(context.Background(), "image", "ls", "-aq", "--filter",
+			"label=orch.test="+stackName)
 		require.NoError(t, err)
-		for id := range strings.FieldsSeq(ids) {
-			_ = exec.Command("docker", "image", "rm", "--force", id).Run() // it may have gone with its child
-		}
+		// Some go with their children.
+		_ = exec.Command("docker", append([]string{"image", "rm", "--force"}, strings.Fields(ids)...)...).Run()
 	})
 }
 
 func TestDocker(t *testing.T) {
 	needDocker(t)
-	native := "linux/" + runtime.GOARCH
 	dockerfile := "FROM scratch AS web\nLABEL orch.test=" + stackName + "\nARG FILE\nCOPY $FILE /app\n" +
 		"FROM web\nCOPY absent /\n"
 	p := newProject(t, tree{"web.dockerfile": dockerfile, "app/main": "1", "app/.git/index": "1"}, native)
 	b := &api.BuildSpec{
 		Context: "app", Dockerfile: "../web.dockerfile", Target: "web", Args: map[string]string{"FILE": "main"},
 	}
-	tag := cacheTag(stackName, b, native)
+	in, err := locate(p.dir, b)
+	require.NoError(t, err)
+	tag := cacheTag(in, native)
 
 	require.Equal(t, []string{native}, p.run(b, Options{DryRun: true}).Unbuilt)
 	require.Zero(t, p.pushes)
@@ -135,7 +145,7 @@ func TestDocker(t *testing.T) {
 	first := p.run(b, Options{})
 	require.Equal(t, []string{native}, first.Built)
 	require.Contains(t, p.log.String(), "app/.dockerignore:\n  .git\n")
-	tags, err := output(exec.Command("docker", "image", "inspect", "--format", "{{.RepoTags}}", tag))
+	tags, err := docker{}.output(t.Context(), "image", "inspect", "--format", "{{.RepoTags}}", tag)
 	require.NoError(t, err)
 	require.Equal(t, "["+tag+"]", tags, "the temporary tag is removed")
 
@@ -177,16 +187,17 @@ func TestDocker(t *testing.T) {
 	require.NotEmpty(t, p.run(b, Options{DryRun: true}).Unbuilt, "the image of 3 isn't that of 2")
 
 	_, err = p.try(b, Options{Builders: Builders{native: "unix://" + filepath.Join(p.dir, "none.sock")}})
-	require.ErrorContains(t, err, "the builder does not answer")
+	require.Regexp(t, "the builder does not answer|Podman ignores --builder", fmt.Sprint(err, &p.log))
 
 	_, err = p.try(&api.BuildSpec{Image: repository + ":" + stackName}, Options{})
 	require.ErrorContains(t, err, "Build or pull")
 
+	pushes := p.pushes
 	b.Target = ""
 	_, err = p.try(b, Options{})
 	require.ErrorContains(t, err, "`docker build` failed")
 	require.Contains(t, p.log.String(), "absent")
-	require.Equal(t, 3, p.pushes)
+	require.Equal(t, pushes, p.pushes)
 }
 
 func TestSecretWithoutValue(t *testing.T) {

@@ -51,21 +51,3 @@ func TestBuilders(t *testing.T) {
 	}
 	require.Equal(t, "amd64=unix:///run/docker.sock,arm64=ssh://ci@arm", b.String())
 }
-
-// The help texts are from cli/command/image/build.go of docker/cli, and from commands/build.go of docker/buildx.
-func TestBuildArgs(t *testing.T) {
-	const legacy = "--force-rm   Always remove intermediate containers\n--platform string   Set platform if server is"
-	const buildx = `--load   Shorthand for "--output=type=docker"
-		--provenance string   Shorthand for "--attest=type=provenance"`
-	in := &inputs{dir: "/p", context: "/p/app", dockerfile: "/p/file", spec: &api.BuildSpec{}}
-	require.Equal(t, "build --platform=linux/arm64 --file=/p/file --force-rm --tag=t /p/app",
-		strings.Join(buildArgs(in, "linux/arm64", []string{"t"}, false, legacy), " "))
-
-	in.spec = &api.BuildSpec{
-		Target: "web", Args: map[string]string{"B": "", "A": "x=y"},
-		Secrets: []*api.BuildSecret{{Id: "a", Env: "TOKEN"}, {Id: "b", File: "keys/1,2"}},
-	}
-	require.Equal(t, "build --platform=linux/arm64 --file=/p/file --load --provenance=false --tag=t --no-cache "+
-		`--target=web --build-arg=A=x=y --build-arg=B= --secret=id=a,env=TOKEN --secret=id=b,"src=/p/keys/1,2" /p/app`,
-		strings.Join(buildArgs(in, "linux/arm64", []string{"t"}, true, buildx), " "))
-}

@@ -2,9 +2,12 @@ package build
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/moby/patternmatcher"
@@ -19,19 +22,47 @@ type filter struct {
 	parents patternmatcher.MatchInfo
 }
 
-// filters are the ignore files that a builder may apply. The legacy builder only knows .dockerignore. BuildKit reads
-// NAME.dockerignore beside the Dockerfile instead, if that exists (frontend/dockerui/config.go of moby/buildkit). The
-// hash must not depend on the builder, so it leaves out only what all of them ignore.
+// filters ignore what each of them ignores. Without any, nothing is ignored.
 type filters []filter
 
-// filters reads the ignore files of a build.
-func (in *inputs) filters() (all filters, err error) {
-	for i, file := range in.ignoreFiles() {
+// ignoreFiles returns the ignore files that any tool may read for a folder, in the order in which Podman prefers them
+// (ContainerIgnoreFile in pkg/parse of containers/buildah). None has to exist.
+func (in *inputs) ignoreFiles(f folder) []string {
+	plain := filepath.Join(f.path, ".dockerignore")
+	if f.name != "" {
+		return []string{plain}
+	}
+	return []string{
+		in.dockerfile + ".dockerignore", in.dockerfile + ".containerignore",
+		filepath.Join(f.path, ".containerignore"), plain,
+	}
+}
+
+// ignoreFile returns the one that a tool is sure to read, or "".
+func (in *inputs) ignoreFile(t tool, f folder) string {
+	for _, file := range in.ignoreFiles(f) {
+		switch _, err := os.Stat(file); {
+		case errors.Is(err, fs.ErrNotExist):
+		case t == legacyBuilder && filepath.Base(file) != ".dockerignore":
+		case t == buildKit && filepath.Ext(file) != ".dockerignore":
+		case t == podman && f.name != "":
+		default:
+			return file
+		}
+	}
+	return ""
+}
+
+// fileToEdit returns the ignore file in which a new rule has an effect.
+func (in *inputs) fileToEdit(t tool, f folder) string {
+	return cmp.Or(in.ignoreFile(t, f), filepath.Join(f.path, ".dockerignore"))
+}
+
+// readFilters reads ignore files. One that is missing has no rules.
+func readFilters(files ...string) (all filters, err error) {
+	for _, file := range files {
 		text, err := sizelimit.Text.ReadFile(file)
-		switch isMissing := errors.Is(err, fs.ErrNotExist); {
-		case isMissing && i > 0:
-			continue
-		case err != nil && !isMissing:
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 		var f filter
@@ -50,7 +81,7 @@ func (in *inputs) filters() (all filters, err error) {
 // match reports whether an entry of the folder that is being read is ignored, and returns the filters for its children.
 // path is relative to the context.
 func (all filters) match(path string) (isIgnored bool, children filters, err error) {
-	isIgnored = true
+	isIgnored = len(all) > 0
 	for _, f := range all {
 		var matches bool
 		if matches, f.parents, err = f.rules.MatchesUsingParentResults(path, f.parents); err != nil {

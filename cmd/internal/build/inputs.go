@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // inputs are the files of a build with a context. All paths are absolute.
@@ -17,7 +21,13 @@ type inputs struct {
 	dir        string // of the root playbook
 	context    string // without symbolic links
 	dockerfile string // only its last element may be a symbolic link, as its ignore file lies beside that
+
+	folders []folder          // the context, and then the named ones that are folders
+	images  map[string]string // the other named contexts
 }
+
+// A folder is a context. The main one has no name.
+type folder struct{ name, path string }
 
 // locate finds the files of a build. dir is the folder of the root playbook.
 func locate(dir string, b *api.BuildSpec) (*inputs, error) {
@@ -25,13 +35,22 @@ func locate(dir string, b *api.BuildSpec) (*inputs, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &inputs{spec: b, dir: dir}
+	in := &inputs{spec: b, dir: dir, images: map[string]string{}}
 	context := resolve(dir, b.Context)
-	if info, err := os.Stat(context); errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
-		return nil, fmt.Errorf("its context %s is not a folder; the path is relative to the playbook", context)
-	}
-	if in.context, err = realPath(context); err != nil {
+	if in.context, err = realFolder(context); err != nil {
 		return nil, err
+	}
+	in.folders = []folder{{path: in.context}}
+	for _, name := range slices.Sorted(maps.Keys(b.Contexts)) {
+		if strings.HasPrefix(b.Contexts[name], spec.ImageContext) {
+			in.images[name] = b.Contexts[name]
+			continue
+		}
+		path, err := realFolder(resolve(dir, b.Contexts[name]))
+		if err != nil {
+			return nil, err
+		}
+		in.folders = append(in.folders, folder{name, path})
 	}
 	file := resolve(context, cmp.Or(b.Dockerfile, "Dockerfile"))
 	if lower := filepath.Join(context, "dockerfile"); b.Dockerfile == "" && !exists(file) && exists(lower) {
@@ -54,6 +73,13 @@ func locate(dir string, b *api.BuildSpec) (*inputs, error) {
 	return in, nil
 }
 
+func realFolder(context string) (string, error) {
+	if info, err := os.Stat(context); errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
+		return "", fmt.Errorf("its context %s is not a folder; the path is relative to the playbook", context)
+	}
+	return realPath(context)
+}
+
 // confine returns an error if Docker would read a file outside a package's folder. Links inside the context need no
 // check: Docker sends them as links, and resolves them within the context.
 func (in *inputs) confine(folder string) error {
@@ -61,7 +87,11 @@ func (in *inputs) confine(folder string) error {
 	if err != nil {
 		return err
 	}
-	for _, path := range append(in.ignoreFiles(), in.context, in.dockerfile) {
+	paths := []string{in.dockerfile}
+	for _, f := range in.folders {
+		paths = append(append(paths, f.path), in.ignoreFiles(f)...)
+	}
+	for _, path := range paths {
 		target, err := realPath(path)
 		if errors.Is(err, fs.ErrNotExist) { // an ignore file
 			continue
@@ -76,9 +106,16 @@ func (in *inputs) confine(folder string) error {
 	return nil
 }
 
-// ignoreFiles returns the paths of the context's ignore file and the Dockerfile's. Neither has to exist.
-func (in *inputs) ignoreFiles() []string {
-	return []string{filepath.Join(in.context, ".dockerignore"), in.dockerfile + ".dockerignore"}
+// sshFile returns the id of an element of ssh, and the path of its key or socket. The operator's agent has none.
+func (in *inputs) sshFile(ssh string) (id, file string) {
+	id, file, ok := strings.Cut(ssh, "=")
+	if !ok {
+		return id, ""
+	}
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(file, "~/") {
+		return id, filepath.Join(home, file[2:])
+	}
+	return id, resolve(in.dir, file)
 }
 
 // resolve returns a path of a specification, which may be relative to a folder.

@@ -6,130 +6,156 @@ import (
 	"errors"
 	"fmt"
 	"hash"
-	"io"
 	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
+
+	"orch/engine/api"
 )
+
+// sourcePrefix starts the source of a view.
+const sourcePrefix = "files:"
 
 // A stamp identifies the inputs of a build at one moment.
 type stamp struct {
-	// source is the hash of all that decides the image: the Dockerfile, the target, the arguments, the ids of secrets,
-	// the ignore rules, and the paths, contents, link targets and executable bits in the context. Times, owners and
-	// other permissions are left out, so that every clone has the same one. Changing its format rebuilds every image.
-	source string
-	// times is the hash of the files' times of modification. It reveals a change that was undone during a build.
-	times string
+	views  [podman + 1]view // by tool; in most projects, they are the same
+	former string           // the source as 0.1.0 computes it; empty: it can't
+}
+
+// A view is what one tool reads.
+type view struct {
+	// source is the hash of the Dockerfile, the target, the arguments, the ids of secrets, the ignore rules, and the
+	// paths, contents, link targets and rights in the contexts. Changing its format rebuilds every image.
+	source  string
+	entries []entry // their times reveal a change that was undone during a build
+	err     error   // the tool would read a file that is unreadable
+}
+
+// sources returns the distinct sources of the views.
+func (s stamp) sources() (all []string) {
+	for _, v := range s.views {
+		if v.err == nil && !slices.Contains(all, v.source) {
+			all = append(all, v.source)
+		}
+	}
+	return all
 }
 
 // scan reads the inputs.
-func (in *inputs) scan(ctx context.Context) (stamp, error) {
-	rules, err := in.filters()
-	if err != nil {
-		return stamp{}, err
-	}
-	s := &scanner{root: in.context, source: sha256.New(), times: sha256.New(), buffer: make([]byte, 64<<10)}
-	s.add("target", in.spec.Target)
-	for _, name := range slices.Sorted(maps.Keys(in.spec.Args)) {
-		s.add("arg", name, in.spec.Args[name])
-	}
-	for _, secret := range in.spec.Secrets {
-		s.add("secret", secret.Id)
-	}
-	for _, f := range rules {
-		s.add("rules")
-		for _, p := range f.rules.Patterns() {
-			s.add("rule", p.String(), fmt.Sprint(p.Exclusion()))
+func (in *inputs) scan(ctx context.Context) (st stamp, err error) {
+	s := newScanner()
+	seen := map[string]view{} // by the ignore files that apply
+	for t := range podman + 1 {
+		var key string
+		for _, f := range in.folders {
+			key += in.ignoreFile(t, f) + "\x00"
 		}
+		v, ok := seen[key]
+		if !ok {
+			v.source, v.entries, v.err = in.view(ctx, s, t)
+		}
+		st.views[t], seen[key] = v, v
 	}
-	content, _, err := s.read(in.dockerfile)
-	if err != nil {
-		return stamp{}, err
+	if len(st.sources()) == 0 {
+		return stamp{}, st.views[buildKit].err
 	}
-	s.add("dockerfile", content)
-	if err := s.addFolder(ctx, ".", false, rules); errors.Is(err, fs.ErrPermission) {
-		return stamp{}, fmt.Errorf("%w; if the image doesn't need it, add it to %s", err, in.ignoreFiles()[0])
-	} else if err != nil {
-		return stamp{}, err
-	}
-	return stamp{source: fmt.Sprintf("context:%x", s.source.Sum(nil)), times: string(s.times.Sum(nil))}, nil
+	st.former = in.formerSource(ctx, s)
+	return st, ctx.Err()
 }
 
-type scanner struct {
-	root          string
-	source, times hash.Hash
-	buffer        []byte
+// view returns the source of what a tool reads.
+func (in *inputs) view(ctx context.Context, s *scanner, t tool) (string, []entry, error) {
+	dockerfile, err := s.read(in.dockerfile)
+	if err != nil {
+		return "", nil, err
+	}
+	h, all := hashOf(in.spec), []entry{dockerfile}
+	h.add("dockerfile", dockerfile.content)
+	for _, name := range slices.Sorted(maps.Keys(in.images)) {
+		h.add("image", name, in.images[name])
+	}
+	for _, f := range in.folders {
+		h.add("context", f.name)
+		var own filters
+		// The rules of other tools count too: one of those may have built the image while they shared a view.
+		for i, file := range in.ignoreFiles(f) {
+			rules, err := readFilters(file)
+			if err != nil {
+				return "", nil, err
+			}
+			e, err := s.read(file)
+			if errors.Is(err, fs.ErrNotExist) {
+				continue
+			} else if err != nil {
+				return "", nil, err
+			}
+			isOwn := file == in.ignoreFile(t, f)
+			if all = append(all, e); isOwn {
+				own = rules
+			}
+			h.add("ignore", fmt.Sprint(i, isOwn))
+			h.addRules(rules)
+		}
+		start := len(all)
+		if all, err = s.list(ctx, all, f.path, entry{}, own); errors.Is(err, fs.ErrPermission) {
+			return "", nil, fmt.Errorf("%w; if the image doesn't need it, add it to %s", err, in.fileToEdit(t, f))
+		} else if err != nil {
+			return "", nil, err
+		}
+		for _, e := range all[start:] {
+			h.add("entry", e.path, rights(e.mode).String(), e.content)
+		}
+	}
+	return sourcePrefix + h.hex(), all, nil
+}
+
+// rights returns a mode without what differs between clones: the rights to write, which the umasks 022 and 002 set
+// differently, and the bits that a folder inherits.
+func rights(mode fs.FileMode) fs.FileMode {
+	if mode.IsDir() {
+		mode &^= fs.ModeSetuid | fs.ModeSetgid
+	}
+	return mode &^ 0o222
+}
+
+// records is the hash of a list of records.
+type records struct{ hash.Hash }
+
+// hashOf starts a hash with the arguments of a build.
+func hashOf(b *api.BuildSpec) records {
+	h := records{sha256.New()}
+	h.add("target", b.Target)
+	for _, name := range slices.Sorted(maps.Keys(b.Args)) {
+		h.add("arg", name, b.Args[name])
+	}
+	for _, secret := range b.Secrets {
+		h.add("secret", secret.Id)
+	}
+	return h
 }
 
 // add hashes a record. Each field carries its length, so no two lists of records are alike.
-func (s *scanner) add(fields ...string) {
+func (h records) add(fields ...string) {
 	for _, field := range fields {
-		fmt.Fprintf(s.source, "%d:%s", len(field), field)
+		fmt.Fprintf(h, "%d:%s", len(field), field)
 	}
-	fmt.Fprintln(s.source)
+	fmt.Fprintln(h)
 }
 
-// addFolder hashes what is in a folder of the context, sorted by name.
-func (s *scanner) addFolder(ctx context.Context, folder string, isIgnored bool, rules filters) error {
-	entries, err := os.ReadDir(filepath.Join(s.root, folder))
-	if isIgnored && errors.Is(err, fs.ErrPermission) { // Docker can't read it either
-		return nil
-	} else if err != nil {
-		return err
-	}
-	for _, entry := range entries {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		path := filepath.Join(folder, entry.Name())
-		isIgnored, children, err := rules.match(path)
-		if err == nil && !isIgnored {
-			err = s.addEntry(path, entry.Type())
-		}
-		if err == nil && entry.IsDir() && (!isIgnored || rules.hasExceptionIn(path)) {
-			err = s.addFolder(ctx, path, isIgnored, children)
-		}
-		if err != nil {
-			return err
+func (h records) addRules(all filters) {
+	for _, f := range all {
+		h.add("rules")
+		for _, p := range f.rules.Patterns() {
+			h.add("rule", p.String(), fmt.Sprint(p.Exclusion()))
 		}
 	}
-	return nil
 }
 
-func (s *scanner) addEntry(path string, kind fs.FileMode) error {
-	switch file := filepath.Join(s.root, path); kind {
-	case fs.ModeDir:
-		s.add("folder", path)
-	case fs.ModeSymlink:
-		target, err := os.Readlink(file)
-		s.add("link", path, target)
-		return err
-	case 0:
-		content, mode, err := s.read(file)
-		s.add("file", path, content, fmt.Sprint(mode&0o100 != 0))
-		return err
-	case fs.ModeSocket: // an archive can't hold it
-	default:
-		s.add("special", path, kind.String())
-	}
-	return nil
-}
+func (h records) hex() string { return fmt.Sprintf("%x", h.Sum(nil)) }
 
-// read returns the hash of a file's content, and its mode.
-func (s *scanner) read(path string) (string, fs.FileMode, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return "", 0, err
-	}
-	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return "", 0, err
-	}
-	fmt.Fprintln(s.times, info.ModTime().UnixNano())
-	content := sha256.New()
-	_, err = io.CopyBuffer(content, struct{ io.Reader }{file}, s.buffer) // File.WriteTo would allocate its own buffer
-	return string(content.Sum(nil)), info.Mode(), err
+// digest returns the hash of one record, as 32 hex digits.
+func digest(fields ...string) string {
+	h := records{sha256.New()}
+	h.add(fields...)
+	return h.hex()[:32]
 }

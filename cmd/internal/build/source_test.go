@@ -93,36 +93,41 @@ func TestSourceFollowsFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			before := scan(t, base.with(c.has).write(t, t.TempDir()), here)
 			after := scan(t, base.with(c.has).with(c.change).write(t, t.TempDir()), here)
-			require.Equal(t, c.isSame, before.source == after.source)
+			require.Equal(t, c.isSame, before.ofAnyTool() == after.ofAnyTool())
 		})
 	}
 }
 
 func TestSourceFollowsSpec(t *testing.T) {
 	dir := tree{"app/Dockerfile": "FROM a", "other": "FROM b", "same": "FROM a", "link": "-> app"}.write(t, t.TempDir())
-	plain, seen := scan(t, dir, &api.BuildSpec{Context: "app"}).source, map[string]bool{}
+	plain, seen := scan(t, dir, &api.BuildSpec{Context: "app"}).ofAnyTool(), map[string]bool{}
 	for _, b := range []*api.BuildSpec{
 		{Context: "app"},
 		{Context: "app", Dockerfile: "../other"},
 		{Context: "app", Target: "a"},
+		{Context: "app", Contexts: map[string]string{"a": "app"}},
+		{Context: "app", Contexts: map[string]string{"b": "app"}},
+		{Context: "app", Contexts: map[string]string{"a": "."}},
+		{Context: "app", Contexts: map[string]string{"a": "docker-image://a"}},
 		{Context: "app", Args: map[string]string{"a": ""}},
 		{Context: "app", Args: map[string]string{"a": "bc"}},
 		{Context: "app", Args: map[string]string{"ab": "c"}},
 		{Context: "app", Secrets: []*api.BuildSecret{{Id: "a", File: "other"}}},
 	} {
-		source := scan(t, dir, b).source
+		source := scan(t, dir, b).ofAnyTool()
 		require.False(t, seen[source], b)
 		seen[source] = true
 	}
 	for _, b := range []*api.BuildSpec{
 		{Context: "link"}, {Context: "app", Dockerfile: "../same"},
+		{Context: "app", Ssh: []string{"default"}, CacheFrom: []string{"a"}, CacheTo: []string{"a"}},
 		{Context: "app", Platforms: []string{"linux/arm64"}},
 	} {
-		require.Equal(t, plain, scan(t, dir, b).source, b)
+		require.Equal(t, plain, scan(t, dir, b).ofAnyTool(), b)
 	}
 	require.True(t, seen[scan(t, dir, &api.BuildSpec{
 		Context: "app", Secrets: []*api.BuildSecret{{Id: "a", File: "same"}},
-	}).source], "the value of a secret doesn't count")
+	}).ofAnyTool()], "the value of a secret doesn't count")
 }
 
 // Clusters store sources, so another format would make an upgraded orch build everything again.
@@ -130,19 +135,62 @@ func TestSourceIsStable(t *testing.T) {
 	dir := tree{"Dockerfile": "FROM a", ".dockerignore": "x\n!x/y", "d/run": "#!", "l": "-> d"}.write(t, t.TempDir())
 	b := &api.BuildSpec{Context: ".", Target: "t", Args: map[string]string{"a": "b"}}
 	const want = "context:0b04c6e36ee0a768cc3036d8f1c04ea2a113452007f0844a9aeb8ba6c1f459a5"
-	require.Equal(t, want, scan(t, dir, b).source)
+	for name, mode := range map[string]os.FileMode{"Dockerfile": 0o644, ".dockerignore": 0o644, "d": 0o755} {
+		require.NoError(t, os.Chmod(filepath.Join(dir, name), mode))
+	}
+	require.NoError(t, os.Chmod(filepath.Join(dir, "d/run"), 0o755))
+	require.Equal(t, want, scan(t, dir, b).former)
+	require.Equal(t, []string{"files:691de5a9283f34562802f2f7dce79bc3e3e28bc83cb7eb29432fc6a8b25ce650"},
+		scan(t, dir, b).sources())
 }
 
-func TestSourceHasOnlyTheExecutableBit(t *testing.T) {
-	dir := tree{"Dockerfile": "", "run": "x"}.write(t, t.TempDir())
-	before, file := scan(t, dir, here), filepath.Join(dir, "run")
-	require.NoError(t, os.Chmod(file, 0o600))
-	require.NoError(t, os.Chtimes(file, time.Time{}, time.Unix(1, 0)))
-	after := scan(t, dir, here)
-	require.Equal(t, before.source, after.source)
-	require.NotEqual(t, before.times, after.times)
-	require.NoError(t, os.Chmod(file, 0o700))
-	require.NotEqual(t, before.source, scan(t, dir, here).source)
+func TestSourceFollowsRights(t *testing.T) {
+	dir := tree{"Dockerfile": "", ".dockerignore": "x\n!x/f", "d/f": "", "x/f": ""}.write(t, t.TempDir())
+	for _, c := range []struct {
+		path     string
+		from, to os.FileMode
+		isSame   bool
+	}{
+		{"d/f", 0o644, 0o664, true}, {"d", 0o755, 0o775 | os.ModeSetgid, true}, {".", 0o700, 0o755, true},
+		{"d/f", 0o600, 0o644, false}, {"d/f", 0o744, 0o755, false}, {"d/f", 0o755, 0o755 | os.ModeSetuid, false},
+		{"d", 0o700, 0o755, false}, {"x", 0o700, 0o755, false},
+	} {
+		file := filepath.Join(dir, c.path)
+		require.NoError(t, os.Chmod(file, c.from))
+		before := scan(t, dir, here)
+		require.NoError(t, os.Chmod(file, c.to))
+		require.NoError(t, os.Chtimes(file, time.Time{}, time.Unix(1, 0)))
+		after := scan(t, dir, here)
+		require.Equal(t, c.isSame, before.ofAnyTool() == after.ofAnyTool(), c)
+		require.Equal(t, before.former, after.former)
+	}
+}
+
+func TestEachToolHasItsIgnoreFile(t *testing.T) {
+	files := tree{"Dockerfile": "", ".dockerignore": "a", ".containerignore": "b"}
+	for _, c := range []struct {
+		has     tree
+		change  string
+		unmoved []tool
+	}{
+		{files, "a", []tool{buildKit, legacyBuilder}},
+		{files, "b", []tool{podman}},
+		{files.with(tree{"Dockerfile.dockerignore": "c"}), "a", []tool{legacyBuilder}},
+		{tree{"Dockerfile": "", "Dockerfile.dockerignore": "c"}, "c", []tool{buildKit, podman}},
+	} {
+		dir := c.has.write(t, t.TempDir())
+		before := scan(t, dir, here)
+		after := scan(t, tree{c.change: ""}.write(t, dir), here)
+		for i, v := range before.views {
+			require.Equal(t, slices.Contains(c.unmoved, tool(i)), slices.Contains(after.sources(), v.source), c)
+		}
+	}
+}
+
+func TestNamedContextOfAPackageStaysInside(t *testing.T) {
+	dir := tree{"private/key": "", "pkg/Dockerfile": "", "pkg/link": "-> ../private"}.write(t, t.TempDir())
+	_, err := locate(dir, &api.BuildSpec{Context: "pkg", Within: "pkg", Contexts: map[string]string{"a": "pkg/link"}})
+	require.ErrorContains(t, err, "only build from its own folder")
 }
 
 // The scan skips ignored folders. Its twin asks the rules about each folder on the way to a file, as the builders do.
@@ -167,14 +215,14 @@ func TestSourceChangesUnlessIgnored(t *testing.T) {
 		after, err := in.scan(t.Context())
 		require.NoError(r, err)
 
-		filters, err := in.filters()
+		filters, err := readFilters(filepath.Join(dir, ".dockerignore"))
 		require.NoError(r, err)
 		isIgnored, parts := false, strings.Split(changed, "/")
 		for i := range parts {
 			isIgnored, filters, err = filters.match(filepath.Join(parts[:i+1]...))
 			require.NoError(r, err)
 		}
-		require.Equal(r, isIgnored, before.source == after.source)
+		require.Equal(r, isIgnored, before.ofAnyTool() == after.ofAnyTool())
 	})
 }
 

@@ -1,0 +1,123 @@
+package build
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"orch/engine/api"
+)
+
+// inspectTimeout is how long Docker may take to describe a base image. An unchanged source doesn't need Docker at all.
+const inspectTimeout = 15 * time.Second
+
+// A localImage is an element of the output of `docker image inspect`.
+type localImage struct {
+	RepoTags, RepoDigests []string
+	Architecture          string
+	Created               string // may be empty
+	Config                struct {
+		v1.ImageConfig
+		OnBuild     []string `json:",omitempty"`
+		Healthcheck struct{ Test []string }
+	}
+	RootFS   struct{ Layers []string }
+	Metadata struct{ LastTagTime time.Time } // Podman has none, and a pull into the legacy store sets none
+	Identity struct{ Pull []struct{} }       // only in the containerd store, since Docker 29.2
+}
+
+func (l *localImage) createdAt() time.Time {
+	at, _ := time.Parse(time.RFC3339Nano, l.Created) // zero if it doesn't say
+	return at
+}
+
+// localImages remembers the answers of Dockers, by their hosts and the names of images. A nil map is a silent Docker.
+type localImages map[string]map[string]*localImage
+
+// inspect returns an image of a Docker, or nil if there is no such image or no Docker.
+func (all localImages) inspect(ctx context.Context, d docker, name string) *localImage {
+	if _, ok := all[d.host]; !ok {
+		all[d.host] = map[string]*localImage{}
+	}
+	if image, ok := all[d.host][name]; ok || all[d.host] == nil {
+		return image
+	}
+	limited, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	switch images, err := d.inspect(limited, name); {
+	case err == nil && len(images) == 1:
+		all[d.host][name] = images[0]
+	case limited.Err() != nil && ctx.Err() == nil:
+		fmt.Fprintf(d.log, "Note: Docker didn't answer within %s, so base images count as unchanged.\n", inspectTimeout)
+		all[d.host] = nil
+	default:
+		all[d.host][name] = nil
+	}
+	return all[d.host][name]
+}
+
+// A base is an image that a Dockerfile names, as the Docker that builds has it.
+type base struct {
+	name string
+	*localImage
+}
+
+func (j *job) bases(ctx context.Context, platform string) (all []base) {
+	for _, name := range j.baseNames {
+		if image := j.local.inspect(ctx, j.docker(platform), name); image != nil {
+			all = append(all, base{name, image})
+		}
+	}
+	return all
+}
+
+func (b base) prefix() string { return "base:" + digest(b.name, b.Architecture) + ":" }
+
+// source records that an image was built on the base. It doesn't use the id, which differs between Docker's stores.
+func (b base) source() string {
+	config := b.Config
+	config.ArgsEscaped = false         //lint:ignore SA1019 only some versions of Docker report it
+	content, _ := json.Marshal(config) // it was JSON
+	return b.prefix() + digest(string(content), strings.Join(b.RootFS.Layers, " "))
+}
+
+// outdates reports whether the base was rebuilt, so that an image has to be built again. A pulled base never does: two
+// machines that have pulled on different days would replace each other's image at each deployment.
+func (b base) outdates(image *api.Image) bool {
+	recorded, pushed, tagged := sourcesWith(b.prefix(), image), image.PushedAt.AsTime(), b.Metadata.LastTagTime
+	isLocal := !slices.ContainsFunc(b.RepoDigests, func(d string) bool { return !strings.HasPrefix(d, "localhost/") })
+	isPulled := len(b.Identity.Pull) > 0 || !isLocal && tagged.IsZero()
+	switch {
+	case isPulled || slices.Contains(recorded, b.source()):
+		return false
+	case len(recorded) == 0: // 0.1.0 built it, or the builder fetched the base itself
+		return b.createdAt().After(pushed)
+	}
+	return isLocal || tagged.After(pushed) // the containerd store gives all images a digest
+}
+
+// dropOutdated removes the images whose base was rebuilt, for the platforms that are needed.
+func (j *job) dropOutdated(ctx context.Context, found *api.FoundImages) {
+	var names []string
+	isOutdated := func(image *api.Image) bool {
+		if !slices.Contains(found.Platforms, image.Platform) {
+			return false
+		}
+		for _, b := range j.bases(ctx, image.Platform) {
+			if b.outdates(image) {
+				names = append(names, b.name)
+				return true
+			}
+		}
+		return false
+	}
+	found.Images = slices.DeleteFunc(found.Images, isOutdated)
+	if len(names) > 0 {
+		fmt.Fprintf(j.Log, "The base image %s of %s has changed.\n", names[0], j.name)
+	}
+}

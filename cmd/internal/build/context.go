@@ -1,0 +1,83 @@
+package build
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"orch/engine/api"
+	"orch/internal/sizelimit"
+)
+
+// identifyContext finds the sources of a build that has a context.
+func (j *job) identifyContext(ctx context.Context) (err error) {
+	if j.inputs, err = locate(j.Dir, j.Spec); err != nil {
+		return err
+	}
+	if j.stamp, err = j.inputs.scan(ctx); err != nil {
+		return err
+	}
+	j.sources = j.stamp.withFormer(j.stamp.sources()...)
+	dockerfile, err := sizelimit.Text.ReadFile(j.inputs.dockerfile)
+	j.baseNames = baseNames(string(dockerfile), j.Spec)
+	return err
+}
+
+// docker returns the Docker that builds for a platform.
+func (j *job) docker(platform string) docker { return docker{host: j.Builders[platform], log: j.Log} }
+
+// build builds the context for a platform, and pushes the image.
+func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
+	fmt.Fprintf(j.Log, "Building %s for %s.\n", j.name, platform)
+	b, err := j.docker(platform).builder(ctx, j.inputs)
+	if err != nil {
+		return nil, err
+	}
+	before := j.stamp.views[b.tool()]
+	if before.err != nil {
+		return nil, before.err
+	}
+	if own := j.inputs.dockerfile + ".dockerignore"; b.tool() == legacyBuilder && exists(own) {
+		fmt.Fprintf(j.Log, "Note: Docker's legacy builder doesn't read %s: install buildx, or use .dockerignore.\n",
+			filepath.Base(own))
+	}
+	if b.tool() == podman && b.host != "" {
+		fmt.Fprintf(j.Log, "Note: Podman ignores --builder, so it doesn't build on %s.\n", b.host)
+	}
+	folder, isUnchanged := j.inputs.context, false
+	if b.tool() == buildKit {
+		a, err := newAlias(j.inputs, before.entries, j.Rebuild)
+		if err != nil {
+			return nil, err
+		}
+		defer func() { a.close(isUnchanged) }()
+		folder = a.path()
+	}
+	var sources []string
+	for _, base := range j.bases(ctx, platform) {
+		sources = append(sources, base.source())
+	}
+	tag := cacheTag(j.inputs, platform)
+	id, release, err := b.build(ctx, append(b.args(j.inputs, platform, j.Rebuild), "--tag="+tag, folder), platform)
+	// A scan that fails has met a change as well, such as a file that was just removed.
+	_, after, _ := j.inputs.view(ctx, newScanner(), b.tool())
+	if isUnchanged = slices.Equal(before.entries, after); err != nil {
+		return nil, err
+	}
+	defer release()
+	if sources = append(sources, dockerSource(id)); isUnchanged {
+		sources = append(sources, j.stamp.withFormer(before.source)...)
+	} else if ctx.Err() == nil {
+		fmt.Fprintf(j.Log, "The files of %s changed during the build, so the next run builds it again.\n", j.name)
+	}
+	j.closeArchive()
+	expired := make(chan error)
+	go func() { expired <- b.expireTags(ctx, tag, time.Now().Add(-cacheLifetime)) }()
+	image, err := j.export(ctx, b.docker, id, platform, sources)
+	if problem := <-expired; problem != nil && err == nil {
+		fmt.Fprintf(j.Log, "Cannot remove old tags of %s: %v\n", repository, problem)
+	}
+	return image, err
+}

@@ -1,0 +1,48 @@
+package build
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+)
+
+const (
+	// callTimeout is how long Docker may take for anything but building and saving. SSH may ask for a password in it.
+	callTimeout = 2 * time.Minute
+	// buildTimeout and saveTimeout end a program whose daemon still answers. Silence says nothing: a build's step may
+	// be quiet for hours, and the legacy store copies a whole image before it sends the first byte.
+	buildTimeout = 12 * time.Hour
+	saveTimeout  = 2 * time.Hour
+	// probeInterval is the pause between checks of the daemon during those two, and probeAttempts of them must fail.
+	probeInterval = time.Minute
+	probeAttempts = 3
+)
+
+// watch calls run, and cancels it after a limit, or once probe keeps failing. what names it in those errors.
+func watch(ctx context.Context, what string, limit time.Duration, probe, run func(context.Context) error) error {
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer time.AfterFunc(limit, func() { cancel(fmt.Errorf("it took more than %g hours", limit.Hours())) }).Stop()
+	probing.Go(func() {
+		for failures := 0; ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(probeInterval):
+			}
+			if err := probe(ctx); err == nil {
+				failures = 0
+			} else if failures++; failures == probeAttempts {
+				cancel(err)
+			}
+		}
+	})
+	err := run(ctx)
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("%s was cancelled: %w", what, context.Cause(ctx))
+	}
+	return err
+}
