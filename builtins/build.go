@@ -17,7 +17,7 @@ var buildFunc = &Func{
 		"Use it as the image of a service, a job or a sidecar. Give one of context, image and command. If the stack " +
 		"already has an image of the same context and arguments, nothing is built and no task is replaced.\n" +
 		"You can read its arguments as attributes, and .with_(...) returns a copy with different arguments. A " +
-		"package can only build from its own folder, and without secrets.",
+		"package can only build from its own folder, and without secrets, ssh or caches.",
 	Returns: "build",
 	Params: []Param{
 		{Name: "context", Kind: checked(fixed(textKind), checkContext), Default: "None", Position: true,
@@ -43,31 +43,46 @@ var buildFunc = &Func{
 			Doc: "Instead of `docker build`, run this program in the playbook's folder, once for each platform, " +
 				"with ORCH_PLATFORM set as in linux/amd64. It writes an image archive, like that of `docker save`, " +
 				"to the file $ORCH_IMAGE_ARCHIVE or else to standard output."},
+		{Name: "contexts", Kind: dict(checked(fixed(textKind), checkNamedContext)), Default: "{}",
+			Doc: "Further contexts for `COPY --from=NAME` and `FROM NAME`, by name: each is a folder, written like " +
+				`context, or "docker-image://IMAGE". A change to their files causes a new build.`},
+		{Name: "ssh", Kind: list(fixed(textKind)), Default: "[]",
+			Doc: "SSH access for `RUN --mount=type=ssh`: " + `"default" for your SSH agent, or "ID=PATH" for a key ` +
+				"or an agent's socket. A path is relative to the root playbook, or starts with / or ~/."},
+		{Name: "cache_from", Kind: list(fixed(textKind)), Default: "[]",
+			Doc: "Caches to read, as in `docker build --cache-from`: an image's name, or a value such as " +
+				`"type=local,src=PATH", relative to the root playbook. Changing them replaces no task.`},
+		{Name: "cache_to", Kind: list(fixed(textKind)), Default: "[]",
+			Doc: "Caches to write, as in `docker build --cache-to`, such as " +
+				`"type=registry,ref=NAME,mode=max". If your builder can't, orch says so and builds without them.`},
 	},
 	Elsewhere: map[string]string{
-		"file":       "use dockerfile",
-		"build_arg":  "use args = {...}",
-		"build_args": "use args = {...}",
-		"tag":        "the cluster stores images by their content, without tags",
-		"tags":       "the cluster stores images by their content, without tags",
-		"no_cache":   "`orch deploy --rebuild` builds again",
+		"file":                "use dockerfile",
+		"build_arg":           "use args = {...}",
+		"build_args":          "use args = {...}",
+		"tag":                 "the cluster stores images by their content, without tags",
+		"tags":                "the cluster stores images by their content, without tags",
+		"build_context":       "use contexts = {...}",
+		"additional_contexts": "use contexts = {...}",
+		"no_cache":            "`orch deploy --rebuild` builds again",
 	},
 	Example: `app = build(".", args = {"NODE_ENV": "production"}, secrets = {"npm": secret("npm", from_env = "NPM")})
 web = service("web", image = app)
 worker = service("worker", image = app.with_(target = "worker"))
 local = service("local", image = build(image = "app:dev"))
 nix = service("nix", image = build(command = ["sh", "-c", "cat $(nix-build image.nix)"]))`,
-	build: func(c *call) (starlark.Value, error) { return c.image(c.at.Filename()), nil },
+	build: func(c *call) (starlark.Value, error) { return c.image(c.at.Filename(), c.at.Filename()), nil },
 }
 
 // built is the spec of a build's value.
 type built struct {
-	spec *api.BuildSpec
-	from string // the file that its context is relative to
+	spec      *api.BuildSpec
+	from      string // the file that its context is relative to
+	namedFrom string // likewise, for its named contexts
 }
 
-// image returns the build of a call whose context was written in the file from.
-func (c *call) image(from string) *Value {
+// image returns the build of a call whose context was written in the file from, and its named ones in namedFrom.
+func (c *call) image(from, namedFrom string) *Value {
 	b := &api.BuildSpec{
 		Target: c.str("target"), Args: c.dict("args"), Secrets: c.buildSecrets(),
 		Platforms: slices.Compact(slices.Sorted(slices.Values(c.strings("platforms")))),
@@ -75,6 +90,8 @@ func (c *call) image(from string) *Value {
 	}
 	if !c.bad {
 		c.locate(b, from)
+		c.locateNamed(b, from, namedFrom)
+		c.locateSSHAndCaches(b, from)
 	}
 	if err := spec.CheckBuild(b); err != nil && !c.bad {
 		c.errorf("", "%v", err)
@@ -82,7 +99,7 @@ func (c *call) image(from string) *Value {
 	if c.bad { // so that services don't report it again
 		b = &api.BuildSpec{Context: "."}
 	}
-	v := c.made("build", strings.TrimPrefix(spec.BuildName(b), "build:"), &built{b, from}, nil)
+	v := c.made("build", strings.TrimPrefix(spec.BuildName(b), "build:"), &built{b, from, namedFrom}, nil)
 	v.attrs = starlark.StringDict{"with_": starlark.NewBuiltin("with_", v.buildWith)}
 	return v
 }
@@ -91,11 +108,14 @@ func (c *call) image(from string) *Value {
 func (v *Value) buildWith(
 	t *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple,
 ) (starlark.Value, error) {
-	c, from := v.again(t, args, kwargs), v.spec.(*built).from
-	if slices.ContainsFunc(kwargs, func(kw starlark.Tuple) bool { return kw[0] == starlark.String("context") }) {
-		from = c.at.Filename()
+	c, was := v.again(t, args, kwargs), v.spec.(*built)
+	fileOf := func(param starlark.String, before string) string {
+		if slices.ContainsFunc(kwargs, func(kw starlark.Tuple) bool { return kw[0] == param }) {
+			return c.at.Filename()
+		}
+		return before
 	}
-	return c.finish(c.image(from), nil)
+	return c.finish(c.image(fileOf("context", was.from), fileOf("contexts", was.namedFrom)), nil)
 }
 
 // imageKind reads the name of an image, or a build.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 func checkContext(s string) error {
@@ -20,6 +21,13 @@ func checkContext(s string) error {
 			fmt.Sprintf("for a folder of that name, write %q", "./"+s)}
 	}
 	return checkRelative(strings.TrimPrefix(s, "//"), "the playbook file")
+}
+
+func checkNamedContext(s string) error {
+	if strings.HasPrefix(s, spec.ImageContext) {
+		return nil
+	}
+	return checkContext(s)
 }
 
 func checkDockerfile(s string) error {
@@ -64,10 +72,7 @@ func (c *call) locate(b *api.BuildSpec, from string) {
 	if written == "" || c.bad {
 		return
 	}
-	context := path.Join(path.Dir(file), written) // from the root, or from the package's folder
-	if rest, ok := strings.CutPrefix(written, "//"); ok {
-		context = path.Clean(rest)
-	}
+	context := fromRoot(file, written)
 	if pkg == "" {
 		b.Context = c.fromPlaybook(context)
 		return
@@ -83,6 +88,56 @@ func (c *call) locate(b *api.BuildSpec, from string) {
 	}
 	b.Within = c.fromPlaybook(path.Join("vendor", pkg))
 	b.Context = path.Join(b.Within, context)
+}
+
+// fromRoot converts a path that is written in a file to one from the root, or from the folder of the file's package.
+func fromRoot(file, written string) string {
+	if rest, ok := strings.CutPrefix(written, "//"); ok {
+		return path.Clean(rest)
+	}
+	return path.Join(path.Dir(file), written)
+}
+
+// locateNamed sets the named contexts of a located build. spec.CheckBuild keeps those of a package in its folder.
+func (c *call) locateNamed(b *api.BuildSpec, from, namedFrom string) {
+	named := c.dict("contexts")
+	if len(named) == 0 || c.bad {
+		return
+	}
+	pkg, file := packageOf(namedFrom)
+	if owner, _ := packageOf(from); owner != pkg {
+		c.errorf("", "a package's build can't share contexts with another's: call build() in the playbook, and pass "+
+			"its result to the package")
+		return
+	}
+	b.Contexts = map[string]string{}
+	for _, name := range sortedKeys(named) {
+		switch written := named[name]; {
+		case strings.HasPrefix(written, spec.ImageContext):
+			b.Contexts[name] = written
+		case pkg == "":
+			b.Contexts[name] = c.fromPlaybook(fromRoot(file, written))
+		default:
+			b.Contexts[name] = path.Join(b.Within, fromRoot(file, written))
+		}
+	}
+}
+
+// locateSSHAndCaches sets the arguments whose paths are like those of secrets. Packages may have none.
+func (c *call) locateSSHAndCaches(b *api.BuildSpec, from string) {
+	locate := func(file string) string { return c.secretFile(from, file) }
+	for _, ssh := range c.strings("ssh") {
+		if id, file, ok := strings.Cut(ssh, "="); ok && !strings.HasPrefix(file, "~/") {
+			ssh = id + "=" + locate(file)
+		}
+		b.Ssh = append(b.Ssh, ssh)
+	}
+	for _, cache := range c.strings("cache_from") {
+		b.CacheFrom = append(b.CacheFrom, spec.MapCacheFolder(cache, locate))
+	}
+	for _, cache := range c.strings("cache_to") {
+		b.CacheTo = append(b.CacheTo, spec.MapCacheFolder(cache, locate))
+	}
 }
 
 // secretFile returns the file of a secret that the file from declares. Those of a Compose file start in its folder.

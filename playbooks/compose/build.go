@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -52,7 +53,7 @@ func (im *importer) build(s *service) bool {
 		im.todo(at, "orch can't build the image, as %v. Until then, run `docker compose build`, and push the image "+
 			"if there are several nodes", err)
 	}
-	if err != nil || im.holdsBack(s, at, "orch doesn't build the image, but runs the one from `docker compose build`") {
+	if err != nil || im.holdsBack(s, at, notBuilt) || im.staysUnbuilt(s, at, b) {
 		if !named {
 			s.args["image"] = im.imageParam(s, im.project.Name+"-"+s.name)
 		}
@@ -129,6 +130,10 @@ func (im *importer) checkBuild(at []string, definition map[string]any) (*api.Bui
 		}
 		b.Secrets = append(b.Secrets, secret)
 	}
+	if b.Contexts, err = im.namedContexts(at, definition["additional_contexts"]); err != nil {
+		return nil, err
+	}
+	b.Ssh = im.buildSSH(at, definition["ssh"])
 	b.Platforms = slices.Compact(slices.Sorted(slices.Values(b.Platforms)))
 	slices.SortFunc(b.Secrets, func(x, y *api.BuildSecret) int { return strings.Compare(x.Id, y.Id) })
 	return b, spec.CheckBuild(b)
@@ -141,8 +146,7 @@ func (im *importer) buildPaths(definition map[string]any) (*api.BuildSpec, error
 	switch {
 	case !known || !alsoKnown:
 		return nil, errors.New("a variable in its paths has no value: set it in .env")
-	case strings.Contains(context, "://") || strings.HasPrefix(context, "git@") ||
-		strings.HasPrefix(context, "github.com/"):
+	case isRemoteContext(context):
 		return nil, errors.New("its context is a URL: check it out, and name the folder")
 	}
 	context = im.absolute(im.project.Dir, context)
@@ -154,6 +158,17 @@ func (im *importer) buildPaths(definition map[string]any) (*api.BuildSpec, error
 		file = path.Join(context, "dockerfile") // Docker's second choice
 	}
 	return &api.BuildSpec{Context: im.fromPlaybook(context), Dockerfile: relative(context, file)}, nil
+}
+
+func isRemoteContext(s string) bool {
+	return strings.Contains(s, "://") || strings.HasPrefix(s, "git@") || strings.HasPrefix(s, "github.com/")
+}
+
+func contextText(context string) text {
+	if strings.HasPrefix(context, "@") { // not a package
+		context = "./" + context
+	}
+	return text(context)
 }
 
 // absolute returns a path of the project that starts in dir.
@@ -235,11 +250,7 @@ func (im *importer) buildSecret(x any) (*api.BuildSecret, error) {
 
 // buildCall returns the call of build() for a definition that checkBuild has accepted as b.
 func (im *importer) buildCall(s *service, definition map[string]any, b *api.BuildSpec) *call {
-	context := b.Context
-	if strings.HasPrefix(context, "@") { // not a package
-		context = "./" + context
-	}
-	at, c := below(s.path, "build"), fn("build", text(context))
+	at, c := below(s.path, "build"), fn("build", contextText(b.Context))
 	if b.Dockerfile != "Dockerfile" {
 		c.with("dockerfile", text(b.Dockerfile))
 	}
@@ -252,6 +263,18 @@ func (im *importer) buildCall(s *service, definition map[string]any, b *api.Buil
 			c.with(key, im.buildArgs(s, here, v))
 		case "secrets":
 			c.with(key, im.buildSecrets(here, v, b.Secrets))
+		case "additional_contexts":
+			var all dict
+			for _, name := range slices.Sorted(maps.Keys(b.Contexts)) {
+				all = append(all, part{key: text(name), value: contextText(b.Contexts[name])})
+			}
+			c.with("contexts", all)
+		case "ssh":
+			c.with(key, texts(b.Ssh))
+		case "cache_from", "cache_to":
+			if caches := im.buildCaches(here, v); len(caches) > 0 {
+				c.with(key, texts(caches))
+			}
 		case "platforms":
 			c.with(key, texts(b.Platforms))
 		default:

@@ -39,21 +39,23 @@ func isFromFile(s *api.StackSpec) bool {
 	return strings.HasSuffix(file, ".yml") || strings.HasSuffix(file, ".yaml")
 }
 
-// DropChanged takes the result of the first import, and removes the services from Earlier whose tasks it would replace
-// anyway. It reports whether the target has changed, so that the project has to be imported again.
+// DropChanged takes the result of the first import, and removes the services from Earlier and Unbuilt whose tasks it
+// would replace anyway. It reports whether the target has changed, so that the project has to be imported again.
 func (t *Target) DropChanged(next *api.StackSpec) bool {
-	count, wasUntouched := len(t.Earlier), t.Untouched
+	count, wasUntouched := len(t.Earlier)+len(t.Unbuilt), t.Untouched
 	if count == 0 {
 		return false
 	}
 	old := asDeclared(t.Stack, next)
 	next = asDeclared(next, next)
-	t.Earlier = slices.DeleteFunc(t.Earlier, func(name string) bool {
+	isChanged := func(name string) bool {
+		name, _, _ = strings.Cut(name, "/") // a sidecar changes with its service
 		was, is := spec.Find(old.Services, name), spec.Find(next.Services, name)
 		return was == nil || is == nil || spec.Version(was.Task) != spec.Version(is.Task)
-	})
+	}
+	t.Earlier, t.Unbuilt = slices.DeleteFunc(t.Earlier, isChanged), slices.DeleteFunc(t.Unbuilt, isChanged)
 	t.Untouched = t.Untouched && len(spec.Changes(old, next)) == 0
-	return len(t.Earlier) != count || t.Untouched != wasUntouched
+	return len(t.Earlier)+len(t.Unbuilt) != count || t.Untouched != wasUntouched
 }
 
 // asDeclared returns a stack without what the cluster would fill into evaluated.
@@ -72,6 +74,9 @@ func asDeclared(s, evaluated *api.StackSpec) *api.StackSpec {
 		task, declared := svc.Task, programs[i].Task
 		if task.Generation = 0; spec.Tag(task.Image) == declared.Image {
 			task.Image = declared.Image
+		}
+		if task.Build != nil {
+			task.Image, task.Images, task.Build = spec.BuildName(task.Build), nil, spec.WithoutCaches(task.Build)
 		}
 		for _, ref := range task.Secrets {
 			hasDefault := func(f *api.FileRef) bool { return f.Path == ref.Path && f.DefaultMode }

@@ -2,10 +2,10 @@ package compose
 
 // buildRows has the keys of a build. With one that is to do, orch doesn't build the image.
 var buildRows = []Row{
-	{"services.*.build.additional_contexts", Todo, "move the files into the context"},
+	{"services.*.build.additional_contexts", Mapped, "build(contexts = ...)"},
 	{"services.*.build.args", Same, "build(args = ...)"},
-	{"services.*.build.cache_from", Ignored, "builds use Docker's own cache"},
-	{"services.*.build.cache_to", Ignored, "builds use Docker's own cache"},
+	{"services.*.build.cache_from", Same, "build(cache_from = ...)"},
+	{"services.*.build.cache_to", Same, "build(cache_to = ...)"},
 	{"services.*.build.context", Same, "build(CONTEXT)"},
 	{"services.*.build.dockerfile", Same, "build(dockerfile = ...)"},
 	{"services.*.build.dockerfile_inline", Todo, "move the text into a Dockerfile"},
@@ -28,7 +28,7 @@ var buildRows = []Row{
 	{"services.*.build.secrets.target", Mapped, "the secret's ID"},
 	{"services.*.build.secrets.uid", Ignored, "set it in the Dockerfile, with RUN --mount"},
 	{"services.*.build.shm_size", Todo, "use build(command = [...]) in a playbook"},
-	{"services.*.build.ssh", Todo, "use build(command = [...]) in a playbook"},
+	{"services.*.build.ssh", Same, "build(ssh = ...)"},
 	{"services.*.build.tags", Ignored, "the cluster stores images without tags"},
 	{"services.*.build.target", Same, "build(target = ...)"},
 	{"services.*.build.ulimits", Todo, "use build(command = [...]) in a playbook"},

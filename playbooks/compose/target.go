@@ -21,6 +21,10 @@ type Target struct {
 	Earlier []string
 	// Untouched means that nothing has changed since such a build deployed Stack, so it gets no labels or aliases.
 	Untouched bool
+	// Unbuilt are the services and sidecars that keep the image from `docker compose build`; see build_options.go.
+	Unbuilt []string
+	// OldEngines means that the cluster's command set is below BuildOptionsSet.
+	OldEngines bool
 
 	secrets map[string]*api.SecretSpec // of Stack, once they are needed
 	tasks   map[string]*api.TaskSpec

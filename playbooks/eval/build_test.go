@@ -50,6 +50,16 @@ func TestBuilds(t *testing.T) {
 		`make("../web")`:                            {Context: acme + "/web", Within: acme},
 		`make("//").with_(target = "a")`:            {Context: acme, Target: "a", Within: acme},
 		`change(make("//web"))`:                     {Context: acme + "/web", Dockerfile: "other", Within: acme},
+		`app.with_(contexts = {"a": "x", "b": "//y", "c": "docker-image://c:1"})`: {
+			Context: "../lib/app", Target: "a",
+			Contexts: map[string]string{"a": "x", "b": "../y", "c": "docker-image://c:1"},
+		},
+		`make("//", contexts = {"a": "../web"}).with_(target = "a")`: {
+			Context: acme, Within: acme, Target: "a", Contexts: map[string]string{"a": acme + "/web"},
+		},
+		`build(".", ssh = ["default"], cache_from = ["a"], cache_to = ["type=gha"])`: {
+			Context: ".", Ssh: []string{"default"}, CacheFrom: []string{"a"}, CacheTo: []string{"type=gha"},
+		},
 		`build(image = "a", platforms = ["arm64", "amd64", "linux/arm64"])`: {
 			Image: "a", Platforms: []string{"linux/amd64", "linux/arm64"},
 		},
@@ -81,6 +91,12 @@ func TestPackagesBuildOnlyTheirOwnFiles(t *testing.T) {
 		`make(".", dockerfile = "../../x")`:                  "outside its own folder",
 		`make(".").with_(dockerfile = "../../x")`:            "outside its own folder",
 		`indirectly("../..")`:                                "outside its own folder",
+		`make(".", contexts = {"a": "../.."})`:               "outside its own folder",
+		`make(".", contexts = {"a": "oci-layout:///x"})`:     "not the URL",
+		`make(".").with_(contexts = {"a": "."})`:             "can't share contexts",
+		`make(".", ssh = ["default"])`:                       "SSH keys or caches",
+		`make(".", cache_to = ["type=local,dest=x"])`:        "SSH keys or caches",
+		`make(".", cache_from = ["a"])`:                      "SSH keys or caches",
 		`make("/etc")`:                                       "must be a path relative",
 		`make("@other//x")`:                                  "can't name a package",
 		`make(command = ["sh"])`:                             "can't run commands",

@@ -64,8 +64,8 @@ architecture. Only the layers that the cluster lacks are sent.
 
 Nothing is built if the stack has an image of the same source: the context after
 .dockerignore, the Dockerfile, the target and the arguments. The source doesn't
-include base images, downloads or the values of secrets; to pick up a change in
-those, use ` + "`orch deploy --rebuild`" + `.
+include pulled base images, downloads or the values of secrets; to pick up a
+change in those, use ` + "`orch deploy --rebuild`" + `.
 
 The cluster keeps an image that no release uses for 24 hours. Exits with 1 if a
 build fails, and with 2 if the playbook is invalid.`,

@@ -90,13 +90,14 @@ func checkKeptBuilds(own, kept *api.StackSpec) error {
 	}
 	allowed := map[string]bool{}
 	for _, b := range spec.Builds(own) {
-		allowed[spec.BuildKey(access(b.Spec))] = true
+		allowed[spec.Hash(access(b.Spec))] = true
 	}
 	for _, b := range spec.Builds(kept) {
-		if !allowed[spec.BuildKey(access(b.Spec))] {
+		if !allowed[spec.Hash(access(b.Spec))] {
 			return cli.Exit(1, fmt.Sprintf("orch: nothing was changed: with the stack's current parameters, %s of %s "+
-				"would use other files, images or commands of this machine.\nPass those parameters yourself with "+
-				"--set; `orch stack playbook %s` shows them.", spec.BuildName(b.Spec), b.Services[0].Name, own.Name))
+				"would use other files, images, caches or commands of this machine.\nPass those parameters yourself "+
+				"with --set; `orch stack playbook %s` shows them.",
+				spec.BuildName(b.Spec), b.Services[0].Name, own.Name))
 		}
 	}
 	return nil

@@ -33,6 +33,8 @@ func TestKeptParamsChooseNoCommandOrFile(t *testing.T) {
 	})))
 	for _, b := range []*api.BuildSpec{
 		{Context: ".."}, {Command: []string{"make"}}, {Image: "other"},
+		{Context: "app", Ssh: []string{"default"}}, {Context: "app", Contexts: map[string]string{"a": ".."}},
+		{Context: "app", CacheFrom: []string{"a"}}, {Context: "app", CacheTo: []string{"a"}},
 		{Context: "app", Secrets: []*api.BuildSecret{{Id: "a", Env: "TOKEN"}}},
 	} {
 		require.ErrorContains(t, checkKeptBuilds(own, stack(b)), "--set")

@@ -35,13 +35,16 @@ func forCluster(
 			return nil, fmt.Errorf("cannot find out how stack %s is deployed: %w", r.Spec.Name, err)
 		}
 	}
-	if t.Local || t.Stack != nil || len(t.Secrets) > 0 || len(t.Volumes) > 0 {
+	if rebuild, _ := cmd.Flags().GetBool("rebuild"); !rebuild { // not every command has the flag
+		t.FindUnbuilt(r.Spec)
+	}
+	if t.Local || t.OldEngines || t.Stack != nil || len(t.Secrets) > 0 || len(t.Volumes) > 0 {
 		if r, err = in.EvaluateFor(cmd, path, r, t); err != nil {
 			return nil, err
 		}
 	}
 	next := r.Spec
-	if keep && len(t.Earlier) > 0 {
+	if keep && len(t.Earlier)+len(t.Unbuilt) > 0 {
 		if next, _, err = evaluateKept(cmd.Context(), client, r.Result); err != nil {
 			return nil, err
 		}
@@ -81,6 +84,13 @@ func composeTarget(ctx context.Context, client clients.Cluster, r *language.Eval
 		} else if connect.CodeOf(err) != connect.CodeNotFound {
 			return t, err
 		}
+	}
+	if compose.NeedsNewEngines(r.Spec) {
+		info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+		if err != nil {
+			return t, err
+		}
+		t.OldEngines = info.Msg.Cluster.GetVersion() < compose.BuildOptionsSet
 	}
 	volumes, err := client.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{Stack: r.Spec.Name}))
 	if err == nil {
