@@ -35,9 +35,12 @@ type Image struct {
 	Config   []byte                 `protobuf:"bytes,4,opt,name=config,proto3" json:"config,omitempty"`     // JSON, byte for byte
 	Layers   []*Layer               `protobuf:"bytes,5,rep,name=layers,proto3" json:"layers,omitempty"`     // in the order of the diff ids in `config`
 	// What it is known to be the result of, such as the hash of a build's source. Only commands interpret these.
-	Sources       []string               `protobuf:"bytes,6,rep,name=sources,proto3" json:"sources,omitempty"`
-	BuiltAt       *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=built_at,json=builtAt,proto3" json:"built_at,omitempty"`    // from `config`; unset: it doesn't say
-	PushedAt      *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=pushed_at,json=pushedAt,proto3" json:"pushed_at,omitempty"` // of the latest push; set by Apply
+	Sources  []string               `protobuf:"bytes,6,rep,name=sources,proto3" json:"sources,omitempty"`
+	BuiltAt  *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=built_at,json=builtAt,proto3" json:"built_at,omitempty"`    // from `config`; unset: it doesn't say
+	PushedAt *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=pushed_at,json=pushedAt,proto3" json:"pushed_at,omitempty"` // of the latest push; set by Apply
+	// An entry for each set of stacks whose operators have pushed it or added sources. None: they are unknown.
+	Pushers       []*ImagePusher `protobuf:"bytes,9,rep,name=pushers,proto3" json:"pushers,omitempty"`
+	TakenFrom     string         `protobuf:"bytes,10,opt,name=taken_from,json=takenFrom,proto3" json:"taken_from,omitempty"` // the stack that it was promoted from; empty: it was pushed for this one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,6 +131,65 @@ func (x *Image) GetPushedAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Image) GetPushers() []*ImagePusher {
+	if x != nil {
+		return x.Pushers
+	}
+	return nil
+}
+
+func (x *Image) GetTakenFrom() string {
+	if x != nil {
+		return x.TakenFrom
+	}
+	return ""
+}
+
+// ImagePusher is what an operator who has pushed an image was allowed to deploy.
+type ImagePusher struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stacks        []string               `protobuf:"bytes,1,rep,name=stacks,proto3" json:"stacks,omitempty"` // patterns; none: all stacks
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImagePusher) Reset() {
+	*x = ImagePusher{}
+	mi := &file_engine_api_image_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImagePusher) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImagePusher) ProtoMessage() {}
+
+func (x *ImagePusher) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_image_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImagePusher.ProtoReflect.Descriptor instead.
+func (*ImagePusher) Descriptor() ([]byte, []int) {
+	return file_engine_api_image_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ImagePusher) GetStacks() []string {
+	if x != nil {
+		return x.Stacks
+	}
+	return nil
+}
+
 // Layer is a tar archive of changes to a file system.
 type Layer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -140,7 +202,7 @@ type Layer struct {
 
 func (x *Layer) Reset() {
 	*x = Layer{}
-	mi := &file_engine_api_image_proto_msgTypes[1]
+	mi := &file_engine_api_image_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -152,7 +214,7 @@ func (x *Layer) String() string {
 func (*Layer) ProtoMessage() {}
 
 func (x *Layer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[1]
+	mi := &file_engine_api_image_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -165,7 +227,7 @@ func (x *Layer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layer.ProtoReflect.Descriptor instead.
 func (*Layer) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{1}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Layer) GetDiffId() string {
@@ -196,13 +258,14 @@ type RemoveImage struct {
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	PushedAt      *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=pushed_at,json=pushedAt,proto3" json:"pushed_at,omitempty"`
+	OldReleases   bool                   `protobuf:"varint,4,opt,name=old_releases,json=oldReleases,proto3" json:"old_releases,omitempty"` // releases and tasks that have ended don't count, except the stable release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RemoveImage) Reset() {
 	*x = RemoveImage{}
-	mi := &file_engine_api_image_proto_msgTypes[2]
+	mi := &file_engine_api_image_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -214,7 +277,7 @@ func (x *RemoveImage) String() string {
 func (*RemoveImage) ProtoMessage() {}
 
 func (x *RemoveImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[2]
+	mi := &file_engine_api_image_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -227,7 +290,7 @@ func (x *RemoveImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImage.ProtoReflect.Descriptor instead.
 func (*RemoveImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{2}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RemoveImage) GetStack() string {
@@ -251,6 +314,13 @@ func (x *RemoveImage) GetPushedAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *RemoveImage) GetOldReleases() bool {
+	if x != nil {
+		return x.OldReleases
+	}
+	return false
+}
+
 // ImageRef names the row of an image.
 type ImageRef struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -262,7 +332,7 @@ type ImageRef struct {
 
 func (x *ImageRef) Reset() {
 	*x = ImageRef{}
-	mi := &file_engine_api_image_proto_msgTypes[3]
+	mi := &file_engine_api_image_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -274,7 +344,7 @@ func (x *ImageRef) String() string {
 func (*ImageRef) ProtoMessage() {}
 
 func (x *ImageRef) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[3]
+	mi := &file_engine_api_image_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -287,7 +357,7 @@ func (x *ImageRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRef.ProtoReflect.Descriptor instead.
 func (*ImageRef) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ImageRef) GetStack() string {
@@ -315,7 +385,7 @@ type LayerChunk struct {
 
 func (x *LayerChunk) Reset() {
 	*x = LayerChunk{}
-	mi := &file_engine_api_image_proto_msgTypes[4]
+	mi := &file_engine_api_image_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -327,7 +397,7 @@ func (x *LayerChunk) String() string {
 func (*LayerChunk) ProtoMessage() {}
 
 func (x *LayerChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[4]
+	mi := &file_engine_api_image_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -340,7 +410,7 @@ func (x *LayerChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerChunk.ProtoReflect.Descriptor instead.
 func (*LayerChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LayerChunk) GetFrame() []byte {
@@ -355,13 +425,14 @@ type FindImagesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Spec          *StackSpec             `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`                                                                                 // as evaluated by the caller; it may leave out the contents of configs
 	Sources       map[string]string      `protobuf:"bytes,2,rep,name=sources,proto3" json:"sources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in Image, by the key of a build; a build without one finds no images
+	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`                                                                                 // the only stack whose images are offered, whoever has pushed them; empty: any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FindImagesRequest) Reset() {
 	*x = FindImagesRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[5]
+	mi := &file_engine_api_image_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -373,7 +444,7 @@ func (x *FindImagesRequest) String() string {
 func (*FindImagesRequest) ProtoMessage() {}
 
 func (x *FindImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[5]
+	mi := &file_engine_api_image_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -386,7 +457,7 @@ func (x *FindImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindImagesRequest.ProtoReflect.Descriptor instead.
 func (*FindImagesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FindImagesRequest) GetSpec() *StackSpec {
@@ -403,6 +474,13 @@ func (x *FindImagesRequest) GetSources() map[string]string {
 	return nil
 }
 
+func (x *FindImagesRequest) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
 type FindImagesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Builds        []*FoundImages         `protobuf:"bytes,1,rep,name=builds,proto3" json:"builds,omitempty"` // one for each build of the stack
@@ -412,7 +490,7 @@ type FindImagesResponse struct {
 
 func (x *FindImagesResponse) Reset() {
 	*x = FindImagesResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[6]
+	mi := &file_engine_api_image_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -424,7 +502,7 @@ func (x *FindImagesResponse) String() string {
 func (*FindImagesResponse) ProtoMessage() {}
 
 func (x *FindImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[6]
+	mi := &file_engine_api_image_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -437,7 +515,7 @@ func (x *FindImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindImagesResponse.ProtoReflect.Descriptor instead.
 func (*FindImagesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FindImagesResponse) GetBuilds() []*FoundImages {
@@ -454,14 +532,19 @@ type FoundImages struct {
 	Platforms []string               `protobuf:"bytes,2,rep,name=platforms,proto3" json:"platforms,omitempty"` // that the build declares, or else those of the nodes that its services may run on
 	// At most one for each platform, also for other platforms than those above. The image that the stack's current
 	// release runs is preferred, and then the newest.
-	Images        []*Image `protobuf:"bytes,3,rep,name=images,proto3" json:"images,omitempty"`
+	Images []*Image `protobuf:"bytes,3,rep,name=images,proto3" json:"images,omitempty"`
+	// Images of the source in other stacks that the caller may deploy, at most one for each platform. CommitImage takes
+	// one.
+	Offered       []*Image `protobuf:"bytes,4,rep,name=offered,proto3" json:"offered,omitempty"`
+	Withheld      string   `protobuf:"bytes,5,opt,name=withheld,proto3" json:"withheld,omitempty"`    // a sentence on why an image of the source in another stack isn't offered
+	Unrelated     bool     `protobuf:"varint,6,opt,name=unrelated,proto3" json:"unrelated,omitempty"` // the stack in the request's `from` doesn't run this build
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FoundImages) Reset() {
 	*x = FoundImages{}
-	mi := &file_engine_api_image_proto_msgTypes[7]
+	mi := &file_engine_api_image_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -473,7 +556,7 @@ func (x *FoundImages) String() string {
 func (*FoundImages) ProtoMessage() {}
 
 func (x *FoundImages) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[7]
+	mi := &file_engine_api_image_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -486,7 +569,7 @@ func (x *FoundImages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundImages.ProtoReflect.Descriptor instead.
 func (*FoundImages) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FoundImages) GetKey() string {
@@ -510,20 +593,42 @@ func (x *FoundImages) GetImages() []*Image {
 	return nil
 }
 
+func (x *FoundImages) GetOffered() []*Image {
+	if x != nil {
+		return x.Offered
+	}
+	return nil
+}
+
+func (x *FoundImages) GetWithheld() string {
+	if x != nil {
+		return x.Withheld
+	}
+	return ""
+}
+
+func (x *FoundImages) GetUnrelated() bool {
+	if x != nil {
+		return x.Unrelated
+	}
+	return false
+}
+
 // BuiltImages is a row of the table from builds to their images, which a request for a plan or a release carries.
 type BuiltImages struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Key    string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // of the build
 	Images []*PlatformImage       `protobuf:"bytes,2,rep,name=images,proto3" json:"images,omitempty"`
 	// Only in a request for a plan: the platforms that have no image yet. Such a plan can't be applied.
-	Unbuilt       []string `protobuf:"bytes,3,rep,name=unbuilt,proto3" json:"unbuilt,omitempty"`
+	Unbuilt       []string    `protobuf:"bytes,3,rep,name=unbuilt,proto3" json:"unbuilt,omitempty"`
+	Offered       []*ImageRef `protobuf:"bytes,4,rep,name=offered,proto3" json:"offered,omitempty"` // likewise: the rows of those images that the stack has yet to take from others
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BuiltImages) Reset() {
 	*x = BuiltImages{}
-	mi := &file_engine_api_image_proto_msgTypes[8]
+	mi := &file_engine_api_image_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +640,7 @@ func (x *BuiltImages) String() string {
 func (*BuiltImages) ProtoMessage() {}
 
 func (x *BuiltImages) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[8]
+	mi := &file_engine_api_image_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +653,7 @@ func (x *BuiltImages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltImages.ProtoReflect.Descriptor instead.
 func (*BuiltImages) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BuiltImages) GetKey() string {
@@ -572,6 +677,13 @@ func (x *BuiltImages) GetUnbuilt() []string {
 	return nil
 }
 
+func (x *BuiltImages) GetOffered() []*ImageRef {
+	if x != nil {
+		return x.Offered
+	}
+	return nil
+}
+
 // BeginPushRequest announces an image. It is refused if too few engines have room for its missing layers.
 type BeginPushRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -583,7 +695,7 @@ type BeginPushRequest struct {
 
 func (x *BeginPushRequest) Reset() {
 	*x = BeginPushRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[9]
+	mi := &file_engine_api_image_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -595,7 +707,7 @@ func (x *BeginPushRequest) String() string {
 func (*BeginPushRequest) ProtoMessage() {}
 
 func (x *BeginPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[9]
+	mi := &file_engine_api_image_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -608,7 +720,7 @@ func (x *BeginPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginPushRequest.ProtoReflect.Descriptor instead.
 func (*BeginPushRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BeginPushRequest) GetStack() string {
@@ -634,7 +746,7 @@ type BeginPushResponse struct {
 
 func (x *BeginPushResponse) Reset() {
 	*x = BeginPushResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[10]
+	mi := &file_engine_api_image_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +758,7 @@ func (x *BeginPushResponse) String() string {
 func (*BeginPushResponse) ProtoMessage() {}
 
 func (x *BeginPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[10]
+	mi := &file_engine_api_image_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +771,7 @@ func (x *BeginPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginPushResponse.ProtoReflect.Descriptor instead.
 func (*BeginPushResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BeginPushResponse) GetMissing() []string {
@@ -684,7 +796,7 @@ type PushLayerRequest struct {
 
 func (x *PushLayerRequest) Reset() {
 	*x = PushLayerRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[11]
+	mi := &file_engine_api_image_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +808,7 @@ func (x *PushLayerRequest) String() string {
 func (*PushLayerRequest) ProtoMessage() {}
 
 func (x *PushLayerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[11]
+	mi := &file_engine_api_image_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +821,7 @@ func (x *PushLayerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushLayerRequest.ProtoReflect.Descriptor instead.
 func (*PushLayerRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PushLayerRequest) GetKind() isPushLayerRequest_Kind {
@@ -764,7 +876,7 @@ type PushLayerResponse struct {
 
 func (x *PushLayerResponse) Reset() {
 	*x = PushLayerResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[12]
+	mi := &file_engine_api_image_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +888,7 @@ func (x *PushLayerResponse) String() string {
 func (*PushLayerResponse) ProtoMessage() {}
 
 func (x *PushLayerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[12]
+	mi := &file_engine_api_image_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +901,7 @@ func (x *PushLayerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushLayerResponse.ProtoReflect.Descriptor instead.
 func (*PushLayerResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PushLayerResponse) GetOffset() uint64 {
@@ -812,13 +924,14 @@ type CommitImageRequest struct {
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
 	Config        []byte                 `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`
 	Sources       []string               `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`
+	From          string                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"` // the stack whose image it is; empty: it was pushed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CommitImageRequest) Reset() {
 	*x = CommitImageRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[13]
+	mi := &file_engine_api_image_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +943,7 @@ func (x *CommitImageRequest) String() string {
 func (*CommitImageRequest) ProtoMessage() {}
 
 func (x *CommitImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[13]
+	mi := &file_engine_api_image_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +956,7 @@ func (x *CommitImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitImageRequest.ProtoReflect.Descriptor instead.
 func (*CommitImageRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CommitImageRequest) GetStack() string {
@@ -867,6 +980,13 @@ func (x *CommitImageRequest) GetSources() []string {
 	return nil
 }
 
+func (x *CommitImageRequest) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
 // CommitImageResponse reports the progress of copying layers between engines. The last one has `image` or `missing`.
 type CommitImageResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -880,7 +1000,7 @@ type CommitImageResponse struct {
 
 func (x *CommitImageResponse) Reset() {
 	*x = CommitImageResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[14]
+	mi := &file_engine_api_image_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -892,7 +1012,7 @@ func (x *CommitImageResponse) String() string {
 func (*CommitImageResponse) ProtoMessage() {}
 
 func (x *CommitImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[14]
+	mi := &file_engine_api_image_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -905,7 +1025,7 @@ func (x *CommitImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitImageResponse.ProtoReflect.Descriptor instead.
 func (*CommitImageResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CommitImageResponse) GetSynced() uint32 {
@@ -945,7 +1065,7 @@ type DescribeImageRequest struct {
 
 func (x *DescribeImageRequest) Reset() {
 	*x = DescribeImageRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[15]
+	mi := &file_engine_api_image_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1077,7 @@ func (x *DescribeImageRequest) String() string {
 func (*DescribeImageRequest) ProtoMessage() {}
 
 func (x *DescribeImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[15]
+	mi := &file_engine_api_image_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1090,7 @@ func (x *DescribeImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeImageRequest.ProtoReflect.Descriptor instead.
 func (*DescribeImageRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DescribeImageRequest) GetImage() *ImageRef {
@@ -989,7 +1109,7 @@ type DescribeImageResponse struct {
 
 func (x *DescribeImageResponse) Reset() {
 	*x = DescribeImageResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[16]
+	mi := &file_engine_api_image_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1121,7 @@ func (x *DescribeImageResponse) String() string {
 func (*DescribeImageResponse) ProtoMessage() {}
 
 func (x *DescribeImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[16]
+	mi := &file_engine_api_image_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1134,7 @@ func (x *DescribeImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeImageResponse.ProtoReflect.Descriptor instead.
 func (*DescribeImageResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeImageResponse) GetImage() *Image {
@@ -1035,7 +1155,7 @@ type FetchLayerRequest struct {
 
 func (x *FetchLayerRequest) Reset() {
 	*x = FetchLayerRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[17]
+	mi := &file_engine_api_image_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1167,7 @@ func (x *FetchLayerRequest) String() string {
 func (*FetchLayerRequest) ProtoMessage() {}
 
 func (x *FetchLayerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[17]
+	mi := &file_engine_api_image_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1180,7 @@ func (x *FetchLayerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchLayerRequest.ProtoReflect.Descriptor instead.
 func (*FetchLayerRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FetchLayerRequest) GetDiffId() string {
@@ -1086,7 +1206,7 @@ type CheckLayersRequest struct {
 
 func (x *CheckLayersRequest) Reset() {
 	*x = CheckLayersRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[18]
+	mi := &file_engine_api_image_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1098,7 +1218,7 @@ func (x *CheckLayersRequest) String() string {
 func (*CheckLayersRequest) ProtoMessage() {}
 
 func (x *CheckLayersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[18]
+	mi := &file_engine_api_image_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,7 +1231,7 @@ func (x *CheckLayersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckLayersRequest.ProtoReflect.Descriptor instead.
 func (*CheckLayersRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckLayersRequest) GetDiffIds() []string {
@@ -1131,7 +1251,7 @@ type CheckLayersResponse struct {
 
 func (x *CheckLayersResponse) Reset() {
 	*x = CheckLayersResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[19]
+	mi := &file_engine_api_image_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +1263,7 @@ func (x *CheckLayersResponse) String() string {
 func (*CheckLayersResponse) ProtoMessage() {}
 
 func (x *CheckLayersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[19]
+	mi := &file_engine_api_image_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +1276,7 @@ func (x *CheckLayersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckLayersResponse.ProtoReflect.Descriptor instead.
 func (*CheckLayersResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CheckLayersResponse) GetHeld() []*Layer {
@@ -1182,7 +1302,7 @@ type SyncLayersRequest struct {
 
 func (x *SyncLayersRequest) Reset() {
 	*x = SyncLayersRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[20]
+	mi := &file_engine_api_image_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1194,7 +1314,7 @@ func (x *SyncLayersRequest) String() string {
 func (*SyncLayersRequest) ProtoMessage() {}
 
 func (x *SyncLayersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[20]
+	mi := &file_engine_api_image_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1207,7 +1327,7 @@ func (x *SyncLayersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncLayersRequest.ProtoReflect.Descriptor instead.
 func (*SyncLayersRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SyncLayersRequest) GetLayers() []*Layer {
@@ -1226,7 +1346,7 @@ type SyncLayersResponse struct {
 
 func (x *SyncLayersResponse) Reset() {
 	*x = SyncLayersResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[21]
+	mi := &file_engine_api_image_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1358,7 @@ func (x *SyncLayersResponse) String() string {
 func (*SyncLayersResponse) ProtoMessage() {}
 
 func (x *SyncLayersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[21]
+	mi := &file_engine_api_image_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1371,7 @@ func (x *SyncLayersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncLayersResponse.ProtoReflect.Descriptor instead.
 func (*SyncLayersResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SyncLayersResponse) GetFetched() uint64 {
@@ -1269,7 +1389,7 @@ type ListKeptImagesRequest struct {
 
 func (x *ListKeptImagesRequest) Reset() {
 	*x = ListKeptImagesRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[22]
+	mi := &file_engine_api_image_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1401,7 @@ func (x *ListKeptImagesRequest) String() string {
 func (*ListKeptImagesRequest) ProtoMessage() {}
 
 func (x *ListKeptImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[22]
+	mi := &file_engine_api_image_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1414,7 @@ func (x *ListKeptImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeptImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListKeptImagesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{23}
 }
 
 type ListKeptImagesResponse struct {
@@ -1307,7 +1427,7 @@ type ListKeptImagesResponse struct {
 
 func (x *ListKeptImagesResponse) Reset() {
 	*x = ListKeptImagesResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[23]
+	mi := &file_engine_api_image_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1319,7 +1439,7 @@ func (x *ListKeptImagesResponse) String() string {
 func (*ListKeptImagesResponse) ProtoMessage() {}
 
 func (x *ListKeptImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[23]
+	mi := &file_engine_api_image_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1332,7 +1452,7 @@ func (x *ListKeptImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeptImagesResponse.ProtoReflect.Descriptor instead.
 func (*ListKeptImagesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListKeptImagesResponse) GetIds() []string {
@@ -1359,7 +1479,7 @@ type PrefetchQuery struct {
 
 func (x *PrefetchQuery) Reset() {
 	*x = PrefetchQuery{}
-	mi := &file_engine_api_image_proto_msgTypes[24]
+	mi := &file_engine_api_image_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1491,7 @@ func (x *PrefetchQuery) String() string {
 func (*PrefetchQuery) ProtoMessage() {}
 
 func (x *PrefetchQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[24]
+	mi := &file_engine_api_image_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1504,7 @@ func (x *PrefetchQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefetchQuery.ProtoReflect.Descriptor instead.
 func (*PrefetchQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PrefetchQuery) GetImages() []*ImageRef {
@@ -1407,7 +1527,7 @@ type SupplyQuery struct {
 
 func (x *SupplyQuery) Reset() {
 	*x = SupplyQuery{}
-	mi := &file_engine_api_image_proto_msgTypes[25]
+	mi := &file_engine_api_image_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1539,7 @@ func (x *SupplyQuery) String() string {
 func (*SupplyQuery) ProtoMessage() {}
 
 func (x *SupplyQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[25]
+	mi := &file_engine_api_image_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1552,7 @@ func (x *SupplyQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SupplyQuery.ProtoReflect.Descriptor instead.
 func (*SupplyQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SupplyQuery) GetImage() *Image {
@@ -1466,7 +1586,7 @@ type NodeImagesQuery struct {
 
 func (x *NodeImagesQuery) Reset() {
 	*x = NodeImagesQuery{}
-	mi := &file_engine_api_image_proto_msgTypes[26]
+	mi := &file_engine_api_image_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1598,7 @@ func (x *NodeImagesQuery) String() string {
 func (*NodeImagesQuery) ProtoMessage() {}
 
 func (x *NodeImagesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[26]
+	mi := &file_engine_api_image_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1611,7 @@ func (x *NodeImagesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeImagesQuery.ProtoReflect.Descriptor instead.
 func (*NodeImagesQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeImagesQuery) GetRemove() []string {
@@ -1517,7 +1637,7 @@ type NodeImage struct {
 
 func (x *NodeImage) Reset() {
 	*x = NodeImage{}
-	mi := &file_engine_api_image_proto_msgTypes[27]
+	mi := &file_engine_api_image_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1649,7 @@ func (x *NodeImage) String() string {
 func (*NodeImage) ProtoMessage() {}
 
 func (x *NodeImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[27]
+	mi := &file_engine_api_image_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1662,7 @@ func (x *NodeImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeImage.ProtoReflect.Descriptor instead.
 func (*NodeImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NodeImage) GetKey() string {
@@ -1603,7 +1723,7 @@ type ListImagesRequest struct {
 
 func (x *ListImagesRequest) Reset() {
 	*x = ListImagesRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[28]
+	mi := &file_engine_api_image_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1615,7 +1735,7 @@ func (x *ListImagesRequest) String() string {
 func (*ListImagesRequest) ProtoMessage() {}
 
 func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[28]
+	mi := &file_engine_api_image_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1628,7 +1748,7 @@ func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListImagesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListImagesRequest) GetStack() string {
@@ -1650,7 +1770,7 @@ type ListImagesResponse struct {
 
 func (x *ListImagesResponse) Reset() {
 	*x = ListImagesResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[29]
+	mi := &file_engine_api_image_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1782,7 @@ func (x *ListImagesResponse) String() string {
 func (*ListImagesResponse) ProtoMessage() {}
 
 func (x *ListImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[29]
+	mi := &file_engine_api_image_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1795,7 @@ func (x *ListImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesResponse.ProtoReflect.Descriptor instead.
 func (*ListImagesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListImagesResponse) GetImages() []*ListedImage {
@@ -1709,18 +1829,19 @@ func (x *ListImagesResponse) GetPulled() []*NodeImage {
 // ListedImage is a stored image with its users and copies.
 type ListedImage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Image         *Image                 `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`               // without its configuration
-	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`               // of the builds that releases have for it
-	Releases      []uint64               `protobuf:"varint,3,rep,packed,name=releases,proto3" json:"releases,omitempty"` // kept releases that name it
-	Engines       []string               `protobuf:"bytes,4,rep,name=engines,proto3" json:"engines,omitempty"`           // names of those that have all of its layers
-	Nodes         []string               `protobuf:"bytes,5,rep,name=nodes,proto3" json:"nodes,omitempty"`               // names of those whose Docker has it
+	Image         *Image                 `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`                    // without its configuration
+	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`                    // of the builds that releases have for it
+	Releases      []uint64               `protobuf:"varint,3,rep,packed,name=releases,proto3" json:"releases,omitempty"`      // kept releases that name it
+	Engines       []string               `protobuf:"bytes,4,rep,name=engines,proto3" json:"engines,omitempty"`                // names of those that have all of its layers
+	Nodes         []string               `protobuf:"bytes,5,rep,name=nodes,proto3" json:"nodes,omitempty"`                    // names of those whose Docker has it
+	KeptFor       string                 `protobuf:"bytes,6,opt,name=kept_for,json=keptFor,proto3" json:"kept_for,omitempty"` // use | rollback | history | push; empty: it is about to be removed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListedImage) Reset() {
 	*x = ListedImage{}
-	mi := &file_engine_api_image_proto_msgTypes[30]
+	mi := &file_engine_api_image_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1853,7 @@ func (x *ListedImage) String() string {
 func (*ListedImage) ProtoMessage() {}
 
 func (x *ListedImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[30]
+	mi := &file_engine_api_image_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1866,7 @@ func (x *ListedImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedImage.ProtoReflect.Descriptor instead.
 func (*ListedImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListedImage) GetImage() *Image {
@@ -1783,6 +1904,13 @@ func (x *ListedImage) GetNodes() []string {
 	return nil
 }
 
+func (x *ListedImage) GetKeptFor() string {
+	if x != nil {
+		return x.KeptFor
+	}
+	return ""
+}
+
 // ImagePrune is a list of images to remove, or of those that were removed.
 type ImagePrune struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1795,7 +1923,7 @@ type ImagePrune struct {
 
 func (x *ImagePrune) Reset() {
 	*x = ImagePrune{}
-	mi := &file_engine_api_image_proto_msgTypes[31]
+	mi := &file_engine_api_image_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +1935,7 @@ func (x *ImagePrune) String() string {
 func (*ImagePrune) ProtoMessage() {}
 
 func (x *ImagePrune) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[31]
+	mi := &file_engine_api_image_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1820,7 +1948,7 @@ func (x *ImagePrune) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagePrune.ProtoReflect.Descriptor instead.
 func (*ImagePrune) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ImagePrune) GetStored() []*Image {
@@ -1852,7 +1980,7 @@ type PlanImagePruneRequest struct {
 
 func (x *PlanImagePruneRequest) Reset() {
 	*x = PlanImagePruneRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[32]
+	mi := &file_engine_api_image_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1864,7 +1992,7 @@ func (x *PlanImagePruneRequest) String() string {
 func (*PlanImagePruneRequest) ProtoMessage() {}
 
 func (x *PlanImagePruneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[32]
+	mi := &file_engine_api_image_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1877,7 +2005,7 @@ func (x *PlanImagePruneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanImagePruneRequest.ProtoReflect.Descriptor instead.
 func (*PlanImagePruneRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{33}
 }
 
 type PlanImagePruneResponse struct {
@@ -1889,7 +2017,7 @@ type PlanImagePruneResponse struct {
 
 func (x *PlanImagePruneResponse) Reset() {
 	*x = PlanImagePruneResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[33]
+	mi := &file_engine_api_image_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +2029,7 @@ func (x *PlanImagePruneResponse) String() string {
 func (*PlanImagePruneResponse) ProtoMessage() {}
 
 func (x *PlanImagePruneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[33]
+	mi := &file_engine_api_image_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +2042,7 @@ func (x *PlanImagePruneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanImagePruneResponse.ProtoReflect.Descriptor instead.
 func (*PlanImagePruneResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PlanImagePruneResponse) GetPrune() *ImagePrune {
@@ -1928,13 +2056,14 @@ func (x *PlanImagePruneResponse) GetPrune() *ImagePrune {
 type PruneImagesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prune         *ImagePrune            `protobuf:"bytes,1,opt,name=prune,proto3" json:"prune,omitempty"`
+	OldReleases   bool                   `protobuf:"varint,2,opt,name=old_releases,json=oldReleases,proto3" json:"old_releases,omitempty"` // images that are only kept for history count as unused
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PruneImagesRequest) Reset() {
 	*x = PruneImagesRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[34]
+	mi := &file_engine_api_image_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1946,7 +2075,7 @@ func (x *PruneImagesRequest) String() string {
 func (*PruneImagesRequest) ProtoMessage() {}
 
 func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[34]
+	mi := &file_engine_api_image_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1959,7 +2088,7 @@ func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesRequest.ProtoReflect.Descriptor instead.
 func (*PruneImagesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PruneImagesRequest) GetPrune() *ImagePrune {
@@ -1967,6 +2096,13 @@ func (x *PruneImagesRequest) GetPrune() *ImagePrune {
 		return x.Prune
 	}
 	return nil
+}
+
+func (x *PruneImagesRequest) GetOldReleases() bool {
+	if x != nil {
+		return x.OldReleases
+	}
+	return false
 }
 
 type PruneImagesResponse struct {
@@ -1978,7 +2114,7 @@ type PruneImagesResponse struct {
 
 func (x *PruneImagesResponse) Reset() {
 	*x = PruneImagesResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[35]
+	mi := &file_engine_api_image_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2126,7 @@ func (x *PruneImagesResponse) String() string {
 func (*PruneImagesResponse) ProtoMessage() {}
 
 func (x *PruneImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[35]
+	mi := &file_engine_api_image_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2139,7 @@ func (x *PruneImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesResponse.ProtoReflect.Descriptor instead.
 func (*PruneImagesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PruneImagesResponse) GetRemoved() *ImagePrune {
@@ -2017,7 +2153,7 @@ var File_engine_api_image_proto protoreflect.FileDescriptor
 
 const file_engine_api_image_proto_rawDesc = "" +
 	"\n" +
-	"\x16engine/api/image.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/policy.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\"\xc3\x02\n" +
+	"\x16engine/api/image.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/policy.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\"\x9e\x03\n" +
 	"\x05Image\x12\x1a\n" +
 	"\x05stack\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x05stack\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12 \n" +
@@ -2026,37 +2162,49 @@ const file_engine_api_image_proto_rawDesc = "" +
 	"\x06layers\x18\x05 \x03(\v2\x0e.orch.v1.LayerB\x04\x88\xb5\x18\vR\x06layers\x12\x1e\n" +
 	"\asources\x18\x06 \x03(\tB\x04\x88\xb5\x18\vR\asources\x12;\n" +
 	"\bbuilt_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\abuiltAt\x12=\n" +
-	"\tpushed_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\bpushedAt\"^\n" +
+	"\tpushed_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\bpushedAt\x124\n" +
+	"\apushers\x18\t \x03(\v2\x14.orch.v1.ImagePusherB\x04\x88\xb5\x18\fR\apushers\x12#\n" +
+	"\n" +
+	"taken_from\x18\n" +
+	" \x01(\tB\x04\x88\xb5\x18\fR\ttakenFrom\"+\n" +
+	"\vImagePusher\x12\x1c\n" +
+	"\x06stacks\x18\x01 \x03(\tB\x04\x88\xb5\x18\fR\x06stacks\"^\n" +
 	"\x05Layer\x12\x1d\n" +
 	"\adiff_id\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x06diffId\x12\x18\n" +
 	"\x04size\x18\x02 \x01(\x04B\x04\x88\xb5\x18\vR\x04size\x12\x1c\n" +
-	"\x06stored\x18\x03 \x01(\x04B\x04\x88\xb5\x18\vR\x06stored\"~\n" +
+	"\x06stored\x18\x03 \x01(\x04B\x04\x88\xb5\x18\vR\x06stored\"\xa7\x01\n" +
 	"\vRemoveImage\x12\x1a\n" +
 	"\x05stack\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x05stack\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12=\n" +
-	"\tpushed_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\bpushedAt\"<\n" +
+	"\tpushed_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\bpushedAt\x12'\n" +
+	"\fold_releases\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\voldReleases\"<\n" +
 	"\bImageRef\x12\x1a\n" +
 	"\x05stack\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x05stack\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\"\"\n" +
 	"\n" +
 	"LayerChunk\x12\x14\n" +
-	"\x05frame\x18\x01 \x01(\fR\x05frame\"\xba\x01\n" +
+	"\x05frame\x18\x01 \x01(\fR\x05frame\"\xce\x01\n" +
 	"\x11FindImagesRequest\x12&\n" +
 	"\x04spec\x18\x01 \x01(\v2\x12.orch.v1.StackSpecR\x04spec\x12A\n" +
-	"\asources\x18\x02 \x03(\v2'.orch.v1.FindImagesRequest.SourcesEntryR\asources\x1a:\n" +
+	"\asources\x18\x02 \x03(\v2'.orch.v1.FindImagesRequest.SourcesEntryR\asources\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\tR\x04from\x1a:\n" +
 	"\fSourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"B\n" +
 	"\x12FindImagesResponse\x12,\n" +
-	"\x06builds\x18\x01 \x03(\v2\x14.orch.v1.FoundImagesR\x06builds\"e\n" +
+	"\x06builds\x18\x01 \x03(\v2\x14.orch.v1.FoundImagesR\x06builds\"\xc9\x01\n" +
 	"\vFoundImages\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1c\n" +
 	"\tplatforms\x18\x02 \x03(\tR\tplatforms\x12&\n" +
-	"\x06images\x18\x03 \x03(\v2\x0e.orch.v1.ImageR\x06images\"i\n" +
+	"\x06images\x18\x03 \x03(\v2\x0e.orch.v1.ImageR\x06images\x12(\n" +
+	"\aoffered\x18\x04 \x03(\v2\x0e.orch.v1.ImageR\aoffered\x12\x1a\n" +
+	"\bwithheld\x18\x05 \x01(\tR\bwithheld\x12\x1c\n" +
+	"\tunrelated\x18\x06 \x01(\bR\tunrelated\"\x96\x01\n" +
 	"\vBuiltImages\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12.\n" +
 	"\x06images\x18\x02 \x03(\v2\x16.orch.v1.PlatformImageR\x06images\x12\x18\n" +
-	"\aunbuilt\x18\x03 \x03(\tR\aunbuilt\"P\n" +
+	"\aunbuilt\x18\x03 \x03(\tR\aunbuilt\x12+\n" +
+	"\aoffered\x18\x04 \x03(\v2\x11.orch.v1.ImageRefR\aoffered\"P\n" +
 	"\x10BeginPushRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12&\n" +
 	"\x06layers\x18\x02 \x03(\v2\x0e.orch.v1.LayerR\x06layers\"-\n" +
@@ -2068,11 +2216,12 @@ const file_engine_api_image_proto_rawDesc = "" +
 	"\x04kind\"C\n" +
 	"\x11PushLayerResponse\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n" +
-	"\x06stored\x18\x02 \x01(\bR\x06stored\"\\\n" +
+	"\x06stored\x18\x02 \x01(\bR\x06stored\"p\n" +
 	"\x12CommitImageRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06config\x18\x02 \x01(\fR\x06config\x12\x18\n" +
-	"\asources\x18\x03 \x03(\tR\asources\"\x85\x01\n" +
+	"\asources\x18\x03 \x03(\tR\asources\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\tR\x04from\"\x85\x01\n" +
 	"\x13CommitImageResponse\x12\x16\n" +
 	"\x06synced\x18\x01 \x01(\rR\x06synced\x12\x16\n" +
 	"\x06needed\x18\x02 \x01(\rR\x06needed\x12$\n" +
@@ -2120,13 +2269,14 @@ const file_engine_api_image_proto_rawDesc = "" +
 	"\x06images\x18\x01 \x03(\v2\x14.orch.v1.ListedImageR\x06images\x12\x18\n" +
 	"\aengines\x18\x02 \x01(\rR\aengines\x12\x16\n" +
 	"\x06silent\x18\x03 \x03(\tR\x06silent\x12*\n" +
-	"\x06pulled\x18\x04 \x03(\v2\x12.orch.v1.NodeImageR\x06pulled\"\x95\x01\n" +
+	"\x06pulled\x18\x04 \x03(\v2\x12.orch.v1.NodeImageR\x06pulled\"\xb0\x01\n" +
 	"\vListedImage\x12$\n" +
 	"\x05image\x18\x01 \x01(\v2\x0e.orch.v1.ImageR\x05image\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x1a\n" +
 	"\breleases\x18\x03 \x03(\x04R\breleases\x12\x18\n" +
 	"\aengines\x18\x04 \x03(\tR\aengines\x12\x14\n" +
-	"\x05nodes\x18\x05 \x03(\tR\x05nodes\"{\n" +
+	"\x05nodes\x18\x05 \x03(\tR\x05nodes\x12\x19\n" +
+	"\bkept_for\x18\x06 \x01(\tR\akeptFor\"{\n" +
 	"\n" +
 	"ImagePrune\x12&\n" +
 	"\x06stored\x18\x01 \x03(\v2\x0e.orch.v1.ImageR\x06stored\x12-\n" +
@@ -2134,9 +2284,10 @@ const file_engine_api_image_proto_rawDesc = "" +
 	"\x06silent\x18\x03 \x03(\tR\x06silent\"\x17\n" +
 	"\x15PlanImagePruneRequest\"C\n" +
 	"\x16PlanImagePruneResponse\x12)\n" +
-	"\x05prune\x18\x01 \x01(\v2\x13.orch.v1.ImagePruneR\x05prune\"?\n" +
+	"\x05prune\x18\x01 \x01(\v2\x13.orch.v1.ImagePruneR\x05prune\"b\n" +
 	"\x12PruneImagesRequest\x12)\n" +
-	"\x05prune\x18\x01 \x01(\v2\x13.orch.v1.ImagePruneR\x05prune\"D\n" +
+	"\x05prune\x18\x01 \x01(\v2\x13.orch.v1.ImagePruneR\x05prune\x12!\n" +
+	"\fold_releases\x18\x02 \x01(\bR\voldReleases\"D\n" +
 	"\x13PruneImagesResponse\x12-\n" +
 	"\aremoved\x18\x01 \x01(\v2\x13.orch.v1.ImagePruneR\aremoved2\xfb\x04\n" +
 	"\fImageService\x12X\n" +
@@ -2162,98 +2313,102 @@ func file_engine_api_image_proto_rawDescGZIP() []byte {
 	return file_engine_api_image_proto_rawDescData
 }
 
-var file_engine_api_image_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_engine_api_image_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_engine_api_image_proto_goTypes = []any{
 	(*Image)(nil),                         // 0: orch.v1.Image
-	(*Layer)(nil),                         // 1: orch.v1.Layer
-	(*RemoveImage)(nil),                   // 2: orch.v1.RemoveImage
-	(*ImageRef)(nil),                      // 3: orch.v1.ImageRef
-	(*LayerChunk)(nil),                    // 4: orch.v1.LayerChunk
-	(*FindImagesRequest)(nil),             // 5: orch.v1.FindImagesRequest
-	(*FindImagesResponse)(nil),            // 6: orch.v1.FindImagesResponse
-	(*FoundImages)(nil),                   // 7: orch.v1.FoundImages
-	(*BuiltImages)(nil),                   // 8: orch.v1.BuiltImages
-	(*BeginPushRequest)(nil),              // 9: orch.v1.BeginPushRequest
-	(*BeginPushResponse)(nil),             // 10: orch.v1.BeginPushResponse
-	(*PushLayerRequest)(nil),              // 11: orch.v1.PushLayerRequest
-	(*PushLayerResponse)(nil),             // 12: orch.v1.PushLayerResponse
-	(*CommitImageRequest)(nil),            // 13: orch.v1.CommitImageRequest
-	(*CommitImageResponse)(nil),           // 14: orch.v1.CommitImageResponse
-	(*DescribeImageRequest)(nil),          // 15: orch.v1.DescribeImageRequest
-	(*DescribeImageResponse)(nil),         // 16: orch.v1.DescribeImageResponse
-	(*FetchLayerRequest)(nil),             // 17: orch.v1.FetchLayerRequest
-	(*CheckLayersRequest)(nil),            // 18: orch.v1.CheckLayersRequest
-	(*CheckLayersResponse)(nil),           // 19: orch.v1.CheckLayersResponse
-	(*SyncLayersRequest)(nil),             // 20: orch.v1.SyncLayersRequest
-	(*SyncLayersResponse)(nil),            // 21: orch.v1.SyncLayersResponse
-	(*ListKeptImagesRequest)(nil),         // 22: orch.v1.ListKeptImagesRequest
-	(*ListKeptImagesResponse)(nil),        // 23: orch.v1.ListKeptImagesResponse
-	(*PrefetchQuery)(nil),                 // 24: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),                   // 25: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),               // 26: orch.v1.NodeImagesQuery
-	(*NodeImage)(nil),                     // 27: orch.v1.NodeImage
-	(*ListImagesRequest)(nil),             // 28: orch.v1.ListImagesRequest
-	(*ListImagesResponse)(nil),            // 29: orch.v1.ListImagesResponse
-	(*ListedImage)(nil),                   // 30: orch.v1.ListedImage
-	(*ImagePrune)(nil),                    // 31: orch.v1.ImagePrune
-	(*PlanImagePruneRequest)(nil),         // 32: orch.v1.PlanImagePruneRequest
-	(*PlanImagePruneResponse)(nil),        // 33: orch.v1.PlanImagePruneResponse
-	(*PruneImagesRequest)(nil),            // 34: orch.v1.PruneImagesRequest
-	(*PruneImagesResponse)(nil),           // 35: orch.v1.PruneImagesResponse
-	nil,                                   // 36: orch.v1.FindImagesRequest.SourcesEntry
-	(*timestamppb.Timestamp)(nil),         // 37: google.protobuf.Timestamp
-	(*StackSpec)(nil),                     // 38: orch.v1.StackSpec
-	(*PlatformImage)(nil),                 // 39: orch.v1.PlatformImage
-	(*GetRegistryCredentialRequest)(nil),  // 40: orch.v1.GetRegistryCredentialRequest
-	(*GetRegistryCredentialResponse)(nil), // 41: orch.v1.GetRegistryCredentialResponse
+	(*ImagePusher)(nil),                   // 1: orch.v1.ImagePusher
+	(*Layer)(nil),                         // 2: orch.v1.Layer
+	(*RemoveImage)(nil),                   // 3: orch.v1.RemoveImage
+	(*ImageRef)(nil),                      // 4: orch.v1.ImageRef
+	(*LayerChunk)(nil),                    // 5: orch.v1.LayerChunk
+	(*FindImagesRequest)(nil),             // 6: orch.v1.FindImagesRequest
+	(*FindImagesResponse)(nil),            // 7: orch.v1.FindImagesResponse
+	(*FoundImages)(nil),                   // 8: orch.v1.FoundImages
+	(*BuiltImages)(nil),                   // 9: orch.v1.BuiltImages
+	(*BeginPushRequest)(nil),              // 10: orch.v1.BeginPushRequest
+	(*BeginPushResponse)(nil),             // 11: orch.v1.BeginPushResponse
+	(*PushLayerRequest)(nil),              // 12: orch.v1.PushLayerRequest
+	(*PushLayerResponse)(nil),             // 13: orch.v1.PushLayerResponse
+	(*CommitImageRequest)(nil),            // 14: orch.v1.CommitImageRequest
+	(*CommitImageResponse)(nil),           // 15: orch.v1.CommitImageResponse
+	(*DescribeImageRequest)(nil),          // 16: orch.v1.DescribeImageRequest
+	(*DescribeImageResponse)(nil),         // 17: orch.v1.DescribeImageResponse
+	(*FetchLayerRequest)(nil),             // 18: orch.v1.FetchLayerRequest
+	(*CheckLayersRequest)(nil),            // 19: orch.v1.CheckLayersRequest
+	(*CheckLayersResponse)(nil),           // 20: orch.v1.CheckLayersResponse
+	(*SyncLayersRequest)(nil),             // 21: orch.v1.SyncLayersRequest
+	(*SyncLayersResponse)(nil),            // 22: orch.v1.SyncLayersResponse
+	(*ListKeptImagesRequest)(nil),         // 23: orch.v1.ListKeptImagesRequest
+	(*ListKeptImagesResponse)(nil),        // 24: orch.v1.ListKeptImagesResponse
+	(*PrefetchQuery)(nil),                 // 25: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),                   // 26: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),               // 27: orch.v1.NodeImagesQuery
+	(*NodeImage)(nil),                     // 28: orch.v1.NodeImage
+	(*ListImagesRequest)(nil),             // 29: orch.v1.ListImagesRequest
+	(*ListImagesResponse)(nil),            // 30: orch.v1.ListImagesResponse
+	(*ListedImage)(nil),                   // 31: orch.v1.ListedImage
+	(*ImagePrune)(nil),                    // 32: orch.v1.ImagePrune
+	(*PlanImagePruneRequest)(nil),         // 33: orch.v1.PlanImagePruneRequest
+	(*PlanImagePruneResponse)(nil),        // 34: orch.v1.PlanImagePruneResponse
+	(*PruneImagesRequest)(nil),            // 35: orch.v1.PruneImagesRequest
+	(*PruneImagesResponse)(nil),           // 36: orch.v1.PruneImagesResponse
+	nil,                                   // 37: orch.v1.FindImagesRequest.SourcesEntry
+	(*timestamppb.Timestamp)(nil),         // 38: google.protobuf.Timestamp
+	(*StackSpec)(nil),                     // 39: orch.v1.StackSpec
+	(*PlatformImage)(nil),                 // 40: orch.v1.PlatformImage
+	(*GetRegistryCredentialRequest)(nil),  // 41: orch.v1.GetRegistryCredentialRequest
+	(*GetRegistryCredentialResponse)(nil), // 42: orch.v1.GetRegistryCredentialResponse
 }
 var file_engine_api_image_proto_depIdxs = []int32{
-	1,  // 0: orch.v1.Image.layers:type_name -> orch.v1.Layer
-	37, // 1: orch.v1.Image.built_at:type_name -> google.protobuf.Timestamp
-	37, // 2: orch.v1.Image.pushed_at:type_name -> google.protobuf.Timestamp
-	37, // 3: orch.v1.RemoveImage.pushed_at:type_name -> google.protobuf.Timestamp
-	38, // 4: orch.v1.FindImagesRequest.spec:type_name -> orch.v1.StackSpec
-	36, // 5: orch.v1.FindImagesRequest.sources:type_name -> orch.v1.FindImagesRequest.SourcesEntry
-	7,  // 6: orch.v1.FindImagesResponse.builds:type_name -> orch.v1.FoundImages
-	0,  // 7: orch.v1.FoundImages.images:type_name -> orch.v1.Image
-	39, // 8: orch.v1.BuiltImages.images:type_name -> orch.v1.PlatformImage
-	1,  // 9: orch.v1.BeginPushRequest.layers:type_name -> orch.v1.Layer
-	4,  // 10: orch.v1.PushLayerRequest.chunk:type_name -> orch.v1.LayerChunk
-	0,  // 11: orch.v1.CommitImageResponse.image:type_name -> orch.v1.Image
-	3,  // 12: orch.v1.DescribeImageRequest.image:type_name -> orch.v1.ImageRef
-	0,  // 13: orch.v1.DescribeImageResponse.image:type_name -> orch.v1.Image
-	1,  // 14: orch.v1.CheckLayersResponse.held:type_name -> orch.v1.Layer
-	1,  // 15: orch.v1.SyncLayersRequest.layers:type_name -> orch.v1.Layer
-	3,  // 16: orch.v1.PrefetchQuery.images:type_name -> orch.v1.ImageRef
-	0,  // 17: orch.v1.SupplyQuery.image:type_name -> orch.v1.Image
-	37, // 18: orch.v1.NodeImage.used_at:type_name -> google.protobuf.Timestamp
-	30, // 19: orch.v1.ListImagesResponse.images:type_name -> orch.v1.ListedImage
-	27, // 20: orch.v1.ListImagesResponse.pulled:type_name -> orch.v1.NodeImage
-	0,  // 21: orch.v1.ListedImage.image:type_name -> orch.v1.Image
-	0,  // 22: orch.v1.ImagePrune.stored:type_name -> orch.v1.Image
-	27, // 23: orch.v1.ImagePrune.on_nodes:type_name -> orch.v1.NodeImage
-	31, // 24: orch.v1.PlanImagePruneResponse.prune:type_name -> orch.v1.ImagePrune
-	31, // 25: orch.v1.PruneImagesRequest.prune:type_name -> orch.v1.ImagePrune
-	31, // 26: orch.v1.PruneImagesResponse.removed:type_name -> orch.v1.ImagePrune
-	15, // 27: orch.v1.ImageService.DescribeImage:input_type -> orch.v1.DescribeImageRequest
-	17, // 28: orch.v1.ImageService.FetchLayer:input_type -> orch.v1.FetchLayerRequest
-	11, // 29: orch.v1.ImageService.SupplyLayer:input_type -> orch.v1.PushLayerRequest
-	18, // 30: orch.v1.ImageService.CheckLayers:input_type -> orch.v1.CheckLayersRequest
-	20, // 31: orch.v1.ImageService.SyncLayers:input_type -> orch.v1.SyncLayersRequest
-	40, // 32: orch.v1.ImageService.GetRegistryCredential:input_type -> orch.v1.GetRegistryCredentialRequest
-	22, // 33: orch.v1.ImageService.ListKeptImages:input_type -> orch.v1.ListKeptImagesRequest
-	16, // 34: orch.v1.ImageService.DescribeImage:output_type -> orch.v1.DescribeImageResponse
-	4,  // 35: orch.v1.ImageService.FetchLayer:output_type -> orch.v1.LayerChunk
-	12, // 36: orch.v1.ImageService.SupplyLayer:output_type -> orch.v1.PushLayerResponse
-	19, // 37: orch.v1.ImageService.CheckLayers:output_type -> orch.v1.CheckLayersResponse
-	21, // 38: orch.v1.ImageService.SyncLayers:output_type -> orch.v1.SyncLayersResponse
-	41, // 39: orch.v1.ImageService.GetRegistryCredential:output_type -> orch.v1.GetRegistryCredentialResponse
-	23, // 40: orch.v1.ImageService.ListKeptImages:output_type -> orch.v1.ListKeptImagesResponse
-	34, // [34:41] is the sub-list for method output_type
-	27, // [27:34] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	2,  // 0: orch.v1.Image.layers:type_name -> orch.v1.Layer
+	38, // 1: orch.v1.Image.built_at:type_name -> google.protobuf.Timestamp
+	38, // 2: orch.v1.Image.pushed_at:type_name -> google.protobuf.Timestamp
+	1,  // 3: orch.v1.Image.pushers:type_name -> orch.v1.ImagePusher
+	38, // 4: orch.v1.RemoveImage.pushed_at:type_name -> google.protobuf.Timestamp
+	39, // 5: orch.v1.FindImagesRequest.spec:type_name -> orch.v1.StackSpec
+	37, // 6: orch.v1.FindImagesRequest.sources:type_name -> orch.v1.FindImagesRequest.SourcesEntry
+	8,  // 7: orch.v1.FindImagesResponse.builds:type_name -> orch.v1.FoundImages
+	0,  // 8: orch.v1.FoundImages.images:type_name -> orch.v1.Image
+	0,  // 9: orch.v1.FoundImages.offered:type_name -> orch.v1.Image
+	40, // 10: orch.v1.BuiltImages.images:type_name -> orch.v1.PlatformImage
+	4,  // 11: orch.v1.BuiltImages.offered:type_name -> orch.v1.ImageRef
+	2,  // 12: orch.v1.BeginPushRequest.layers:type_name -> orch.v1.Layer
+	5,  // 13: orch.v1.PushLayerRequest.chunk:type_name -> orch.v1.LayerChunk
+	0,  // 14: orch.v1.CommitImageResponse.image:type_name -> orch.v1.Image
+	4,  // 15: orch.v1.DescribeImageRequest.image:type_name -> orch.v1.ImageRef
+	0,  // 16: orch.v1.DescribeImageResponse.image:type_name -> orch.v1.Image
+	2,  // 17: orch.v1.CheckLayersResponse.held:type_name -> orch.v1.Layer
+	2,  // 18: orch.v1.SyncLayersRequest.layers:type_name -> orch.v1.Layer
+	4,  // 19: orch.v1.PrefetchQuery.images:type_name -> orch.v1.ImageRef
+	0,  // 20: orch.v1.SupplyQuery.image:type_name -> orch.v1.Image
+	38, // 21: orch.v1.NodeImage.used_at:type_name -> google.protobuf.Timestamp
+	31, // 22: orch.v1.ListImagesResponse.images:type_name -> orch.v1.ListedImage
+	28, // 23: orch.v1.ListImagesResponse.pulled:type_name -> orch.v1.NodeImage
+	0,  // 24: orch.v1.ListedImage.image:type_name -> orch.v1.Image
+	0,  // 25: orch.v1.ImagePrune.stored:type_name -> orch.v1.Image
+	28, // 26: orch.v1.ImagePrune.on_nodes:type_name -> orch.v1.NodeImage
+	32, // 27: orch.v1.PlanImagePruneResponse.prune:type_name -> orch.v1.ImagePrune
+	32, // 28: orch.v1.PruneImagesRequest.prune:type_name -> orch.v1.ImagePrune
+	32, // 29: orch.v1.PruneImagesResponse.removed:type_name -> orch.v1.ImagePrune
+	16, // 30: orch.v1.ImageService.DescribeImage:input_type -> orch.v1.DescribeImageRequest
+	18, // 31: orch.v1.ImageService.FetchLayer:input_type -> orch.v1.FetchLayerRequest
+	12, // 32: orch.v1.ImageService.SupplyLayer:input_type -> orch.v1.PushLayerRequest
+	19, // 33: orch.v1.ImageService.CheckLayers:input_type -> orch.v1.CheckLayersRequest
+	21, // 34: orch.v1.ImageService.SyncLayers:input_type -> orch.v1.SyncLayersRequest
+	41, // 35: orch.v1.ImageService.GetRegistryCredential:input_type -> orch.v1.GetRegistryCredentialRequest
+	23, // 36: orch.v1.ImageService.ListKeptImages:input_type -> orch.v1.ListKeptImagesRequest
+	17, // 37: orch.v1.ImageService.DescribeImage:output_type -> orch.v1.DescribeImageResponse
+	5,  // 38: orch.v1.ImageService.FetchLayer:output_type -> orch.v1.LayerChunk
+	13, // 39: orch.v1.ImageService.SupplyLayer:output_type -> orch.v1.PushLayerResponse
+	20, // 40: orch.v1.ImageService.CheckLayers:output_type -> orch.v1.CheckLayersResponse
+	22, // 41: orch.v1.ImageService.SyncLayers:output_type -> orch.v1.SyncLayersResponse
+	42, // 42: orch.v1.ImageService.GetRegistryCredential:output_type -> orch.v1.GetRegistryCredentialResponse
+	24, // 43: orch.v1.ImageService.ListKeptImages:output_type -> orch.v1.ListKeptImagesResponse
+	37, // [37:44] is the sub-list for method output_type
+	30, // [30:37] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_image_proto_init() }
@@ -2265,7 +2420,7 @@ func file_engine_api_image_proto_init() {
 	file_engine_api_registry_proto_init()
 	file_engine_api_since_proto_init()
 	file_engine_api_spec_proto_init()
-	file_engine_api_image_proto_msgTypes[11].OneofWrappers = []any{
+	file_engine_api_image_proto_msgTypes[12].OneofWrappers = []any{
 		(*PushLayerRequest_DiffId)(nil),
 		(*PushLayerRequest_Chunk)(nil),
 	}
@@ -2275,7 +2430,7 @@ func file_engine_api_image_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_image_proto_rawDesc), len(file_engine_api_image_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

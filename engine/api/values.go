@@ -527,6 +527,14 @@ const (
 	SameSiteNone   = "none"
 )
 
+// Values of ListedImage.KeptFor.
+const (
+	KeptForUse      = "use"      // its stack runs it, or is being updated to it
+	KeptForRollback = "rollback" // a plain rollback would deploy it
+	KeptForHistory  = "history"  // only older or failed releases name it
+	KeptForPush     = "push"     // it was pushed recently, so a release may follow
+)
+
 // Providers of a CiRule.
 const (
 	CiGitHub = "github"
