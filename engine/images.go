@@ -31,16 +31,14 @@ func (e *Engine) openImages() {
 		DialContext: (&net.Dialer{Timeout: handshakeWithin}).DialContext, TLSHandshakeTimeout: handshakeWithin,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: bulkTimeout, PingTimeout: bulkTimeout},
 	}
-	dir := e.cfg.Folder.Dir
-	if err := cluster.Clean(filepath.Join(dir, datadir.Layers)); err != nil {
+	dir := filepath.Join(e.cfg.Folder.Dir, datadir.Layers)
+	if err := cluster.Clean(dir); err != nil {
 		e.cfg.Logger.Warn("cannot remove the files of an interrupted backup", "error", err)
 	}
 	e.images = &image.Service{
 		ID: e.id, View: e.store.View, Leads: e.serving.Load, Logger: e.cfg.Logger, KeptImages: e.keptImages,
 		Digest: func(name string, value []byte) string { return e.key.Digest(name, value) },
-		Files: &layerfile.Store{
-			Dir: filepath.Join(dir, datadir.Layers), Room: func() (uint64, error) { return layerfile.DiskRoom(dir) },
-		},
+		Files:  &layerfile.Store{Dir: dir, Room: func() (uint64, error) { return layerfile.DiskRoom(dir) }},
 		Engines: func() (all []image.Engine) {
 			for _, m := range e.store.Members() {
 				all = append(all, image.Engine(m))

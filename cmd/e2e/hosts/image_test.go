@@ -277,7 +277,7 @@ func (d *developer) fillsDisks() {
 		inside(h, "mount", "-t", "tmpfs", "-o", "size=1m", "full", layerFolder)
 	}
 	d.write("app/version", []byte("v-roomy"))
-	d.refused("orch image prune", "deploy", "app.star")
+	d.refused("has 0 B to spare", "deploy", "app.star")
 	for _, h := range d.Hosts {
 		inside(h, "umount", "--lazy", layerFolder)
 	}

@@ -26,6 +26,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -252,9 +253,9 @@ func (f *Folder) Credentials() ca.Credentials {
 func (f *Folder) Leave() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var failed error
+	failed := f.removeLayers()
 	names := []string{
-		"membership.json", "keys.json", "node-id", "host.json", "raft.db", "snapshots", Layers,
+		"membership.json", "keys.json", "node-id", "host.json", "raft.db", "snapshots",
 		BackupCache, restoredFile, Clock, LogArchive,
 	}
 	for _, name := range names {
@@ -280,8 +281,16 @@ func (f *Folder) ForgetLog() error {
 	if err := f.UpdateKeys(func(k *Keys) { *k = Keys{Node: k.Node, Disk: k.Disk} }); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(f.path(Layers)); err != nil {
+	if err := f.removeLayers(); err != nil {
 		return fmt.Errorf("cannot remove the engine's layers: %w", err)
+	}
+	return nil
+}
+
+// removeLayers deletes all layers. If they have a disk of their own, its mount point stays.
+func (f *Folder) removeLayers() error {
+	if err := os.RemoveAll(f.path(Layers)); !errors.Is(err, syscall.EBUSY) {
+		return err
 	}
 	return nil
 }
