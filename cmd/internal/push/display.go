@@ -13,11 +13,12 @@ import (
 const (
 	// paintEvery is the interval between updates of the bar.
 	paintEvery = 100 * time.Millisecond
-	barWidth   = 24
+	// logEvery is the interval between lines of progress without a terminal.
+	logEvery = 5 * time.Second
+	barWidth = 24
 )
 
-// display shows the progress of a push: as a block that changes on a terminal, and otherwise only its result and the
-// reasons for retries.
+// display shows the progress of a push: as a block that changes on a terminal, and otherwise as lines.
 type display struct {
 	out     io.Writer
 	painter *term.Painter
@@ -27,11 +28,12 @@ type display struct {
 	sent    int64        // compressed bytes, with those that were sent again
 	status  string       // the second line of the block
 	painted time.Time
+	logged  time.Time
 	trouble string // why the last attempt failed, until one gets further
 }
 
 func newDisplay(r Request) *display {
-	d := &display{out: r.Progress, pushed: map[int]bool{}}
+	d := &display{out: r.Progress, pushed: map[int]bool{}, logged: time.Now()}
 	if d.out == nil {
 		d.out = io.Discard
 	}
@@ -75,6 +77,10 @@ func (d *display) retrying(why string) {
 func (d *display) paint(status string) {
 	d.status, d.painted = status, time.Now()
 	if d.painter.Width == 0 {
+		if d.trouble == "" && d.painted.Sub(d.logged) >= logEvery {
+			d.logged = d.painted
+			fmt.Fprintf(d.out, "Pushing %s: %s\n", d.what, status)
+		}
 		return
 	}
 	block := "Pushing " + d.what + "\n"
