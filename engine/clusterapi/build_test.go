@@ -214,3 +214,17 @@ func TestCachesAreNoChange(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, r.Msg.Plan.Changes)
 }
+
+// Of several images of a source, another stack is offered the one that runs, not the newest.
+func TestTheTestedImageIsOffered(t *testing.T) {
+	s := newShop(t)
+	tested := s.push("s", "1", amd64, "src")
+	s.run(tested)
+	s.push("s", "2", amd64, "src")
+	r, err := s.FindImages(t.Context(), connect.NewRequest(&api.FindImagesRequest{
+		Spec:    &api.StackSpec{Name: "live", Services: []*api.ServiceSpec{s.web}},
+		Sources: map[string]string{spec.BuildKey(s.web.Task.Build): "src"}, From: "s",
+	}))
+	require.NoError(t, err)
+	require.Equal(t, tested.Id, r.Msg.Builds[0].Offered[0].Id)
+}

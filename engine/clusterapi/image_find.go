@@ -15,7 +15,7 @@ import (
 	"orch/engine/security/grants"
 )
 
-// FindImages says which platforms a stack's builds need, and which images the stack has for their sources.
+// FindImages says which platforms a stack's builds need, and which images there are for their sources.
 func (s *Server) FindImages(
 	ctx context.Context, r *connect.Request[api.FindImagesRequest],
 ) (*connect.Response[api.FindImagesResponse], error) {
@@ -29,16 +29,33 @@ func (s *Server) FindImages(
 			return nil, c.refuse(fmt.Sprintf("deploy stack %q like this", stack.GetName()), why)
 		}
 	}
+	if from := r.Msg.From; from != "" {
+		switch {
+		case from == stack.GetName():
+			return nil, invalid("stack %q can't take images from itself: name another one", from)
+		case v.Stack(from) == nil && len(v.ImagesOf(from)) == 0:
+			return nil, notFound(v, "stack", from)
+		}
+		if err := access.MayChange(v, ca.From(ctx), from); err != nil {
+			return nil, err
+		}
+	}
 	builds, err := s.drafts().FindImages(ctx, r.Msg)
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	for _, build := range builds { // an image that was lost has to be built and pushed again
-		if len(build.Images) > 0 && s.Images.Available(ctx, build.Images) != nil {
-			build.Images = slices.DeleteFunc(build.Images, func(image *api.Image) bool {
-				return s.Images.Available(ctx, []*api.Image{image}) != nil
-			})
-		}
+	for _, build := range builds {
+		build.Images, build.Offered = s.withoutLost(ctx, build.Images), s.withoutLost(ctx, build.Offered)
 	}
 	return connect.NewResponse(&api.FindImagesResponse{Builds: builds}), nil
+}
+
+// withoutLost leaves out the images that no engine or node has, which have to be built and pushed again.
+func (s *Server) withoutLost(ctx context.Context, images []*api.Image) []*api.Image {
+	if len(images) == 0 || s.Images.Available(ctx, images) == nil {
+		return images
+	}
+	return slices.DeleteFunc(images, func(image *api.Image) bool {
+		return s.Images.Available(ctx, []*api.Image{image}) != nil
+	})
 }

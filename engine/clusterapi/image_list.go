@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/image/keep"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
@@ -40,8 +41,9 @@ func (s *Server) ListImages(
 			out.Pulled = append(out.Pulled, image)
 		}
 	}
+	reasons := keep.Reasons(v, time.Now(), images...)
 	for i, image := range images {
-		listed := &api.ListedImage{Image: imageSummary(image), Nodes: nodes[image.Id]}
+		listed := &api.ListedImage{Image: imageSummary(image), Nodes: nodes[image.Id], KeptFor: reasons[i]}
 		listed.Names, listed.Releases = imageUsers(v, image)
 		for _, id := range holders[i] {
 			listed.Engines = append(listed.Engines, cmp.Or(v.Node(id).GetName(), id))
@@ -107,6 +109,6 @@ func imageUsers(v state.View, image *api.Image) (names []string, releases []uint
 func imageSummary(image *api.Image) *api.Image {
 	return &api.Image{
 		Stack: image.Stack, Id: image.Id, Platform: image.Platform, Layers: image.Layers, Sources: image.Sources,
-		BuiltAt: image.BuiltAt, PushedAt: image.PushedAt,
+		BuiltAt: image.BuiltAt, PushedAt: image.PushedAt, TakenFrom: image.TakenFrom,
 	}
 }

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/image/keep"
+	"orch/engine/state"
 )
 
 // pruneTimeout is how long a node may take to remove images.
@@ -30,18 +32,27 @@ func (s *Server) PlanImagePrune(
 	return connect.NewResponse(&api.PlanImagePruneResponse{Prune: plan}), nil
 }
 
-// PruneImages removes those images of a plan that are still unused. The plan may also name recent pushes. The response
-// has what was removed, and what nodes failed to remove.
+// PruneImages removes those images of a plan that are still unused. The plan may also name recent pushes and, on
+// request, the images of old releases. The response has what was removed, and what nodes failed to remove.
 func (s *Server) PruneImages(
 	ctx context.Context, r *connect.Request[api.PruneImagesRequest],
 ) (*connect.Response[api.PruneImagesResponse], error) {
 	out := &api.ImagePrune{}
 	for _, image := range r.Msg.GetPrune().GetStored() {
-		row := s.Store.View().Image(image.Stack, image.Id)
+		v := s.Store.View()
+		row := v.Image(image.Stack, image.Id)
 		if row == nil {
 			continue
 		}
-		switch _, err := s.propose(ctx, keep.Remove(image)); {
+		remove := keep.Remove(image)
+		if r.Msg.OldReleases && keep.Reasons(v, time.Now(), row)[0] == api.KeptForHistory {
+			remove.GetRemoveImage().OldReleases = true
+		}
+		if v.Cluster().GetVersion() < state.Set(remove) {
+			return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("the images of old releases can't "+
+				"be removed until all engines are upgraded: `orch cluster info` shows their versions"))
+		}
+		switch _, err := s.propose(ctx, remove); {
 		case err == nil:
 			out.Stored = append(out.Stored, imageSummary(row))
 		case connect.CodeOf(err) != connect.CodeFailedPrecondition: // otherwise it is in use again

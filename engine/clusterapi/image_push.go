@@ -1,8 +1,10 @@
 package clusterapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"connectrpc.com/connect"
@@ -103,6 +105,9 @@ func (s *Server) CommitImage(
 	if built := timestamppb.New(config.Created); !config.Created.IsZero() && built.IsValid() {
 		image.BuiltAt = built
 	}
+	if err := recordOrigin(s.Store.View(), ca.From(ctx), image, r.Msg.From); err != nil {
+		return err
+	}
 	audit.Describe(ctx, &api.AuditEntry{About: "an image of stack " + image.Stack, Detail: image.Id})
 	if _, err := s.propose(ctx, putImage(image)); err != nil {
 		return err
@@ -111,4 +116,27 @@ func (s *Server) CommitImage(
 		return connect.NewError(connect.CodeAborted, errors.New("the image was removed right away: push it again"))
 	}
 	return stream.Send(last)
+}
+
+// recordsPushers is the command set since which the row of an image says where it came from.
+const recordsPushers = 12
+
+// recordOrigin notes who pushes an image. One that is taken from another stack keeps the pushers that it had there.
+func recordOrigin(v state.View, by ca.Identity, image *api.Image, from string) error {
+	if err := access.MayChange(v, by, cmp.Or(from, image.Stack)); err != nil {
+		return err
+	}
+	original := v.Image(from, image.Id)
+	if from != "" && original == nil {
+		return connect.NewError(connect.CodeFailedPrecondition,
+			fmt.Errorf("stack %.80q no longer has the image: run the command again", from))
+	}
+	if v.Cluster().GetVersion() >= recordsPushers {
+		pusher := &api.ImagePusher{}
+		if !by.Local {
+			pusher.Stacks = v.Operator(by.ID).GetStacks()
+		}
+		image.Pushers, image.TakenFrom = append(slices.Clone(state.Pushers(original)), pusher), from
+	}
+	return nil
 }

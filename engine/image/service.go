@@ -80,7 +80,7 @@ func (s *Service) GetRegistryCredential(
 }
 
 // makeRoom is the way out of a full disk.
-const makeRoom = "free up disk space there, or remove unused images with `orch image prune`"
+const makeRoom = "free up disk space there, or have an admin run `orch image prune --recent --old-releases`"
 
 // coded gives an error of this engine's files the code that clients act on.
 func (s *Service) coded(err error) error {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -25,28 +26,80 @@ func (v View) Image(stack, id string) *api.Image {
 	return get[*api.Image](v, imageTable, imageID(stack, id))
 }
 
-// NamedImages returns the ids of the stored images that a stack may still start: those of its kept releases, and those
-// of the versions that its services keep for their tasks and rollouts.
-func (v View) NamedImages(stack string) map[string]bool {
-	named := map[string]bool{}
-	add := func(t *api.TaskSpec) {
-		for _, image := range spec.StoredImages(t) {
-			named[image.Id] = true
-		}
+// ImageSet holds ids of stored images.
+type ImageSet map[string]bool
+
+func (s ImageSet) addTask(t *api.TaskSpec) {
+	for _, image := range spec.StoredImages(t) {
+		s[image.Id] = true
 	}
+}
+
+// Add adds the images of services, which may be nil.
+func (s ImageSet) Add(services ...*api.ServiceSpec) {
+	for _, svc := range services {
+		s.addTask(svc.GetTask())
+	}
+}
+
+// NamedImages returns the stored images of a stack's kept releases, and those of the versions that its services keep
+// for their tasks and rollouts.
+func (v View) NamedImages(stack string) ImageSet {
+	named := ImageSet{}
 	for _, r := range v.Releases(stack) {
-		for _, svc := range r.GetSpec().GetServices() {
-			add(svc.Task)
+		named.Add(r.GetSpec().GetServices()...)
+	}
+	for _, svc := range v.ServicesOf(stack) {
+		named.Add(svc.Spec, svc.StableSpec)
+	}
+	for _, version := range list[*api.Version](v, versionTable, stack+"/") {
+		named.addTask(version.Task)
+	}
+	return named
+}
+
+// UsedImages returns those of NamedImages that a stack runs, or may start without a new release.
+func (v View) UsedImages(stack string) ImageSet {
+	used, stable := ImageSet{}, v.Stack(stack).GetStableRelease()
+	for _, r := range v.Releases(stack) {
+		if r.Outcome == "" || r.Number == stable {
+			used.Add(r.GetSpec().GetServices()...)
 		}
 	}
 	for _, svc := range v.ServicesOf(stack) {
-		add(svc.GetSpec().GetTask())
-		add(svc.GetStableSpec().GetTask())
+		used.Add(svc.Spec, svc.StableSpec)
+		versions := map[string]bool{}
+		if r := v.Rollout(svc.RolloutId); !v.Settled(svc) {
+			versions[r.FromVersion], versions[r.ToVersion] = true, true
+		}
+		for _, slot := range v.SlotsOf(svc.Id) {
+			versions[slot.Version] = true
+		}
+		for _, t := range slices.Concat(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)) {
+			if Live(t) {
+				versions[t.Version] = true
+			}
+		}
+		for hash := range versions {
+			used.addTask(v.Version(svc.Id, hash).GetTask())
+		}
 	}
-	for _, version := range list[*api.Version](v, versionTable, stack+"/") {
-		add(version.Task)
+	return used
+}
+
+// LacksImage reports whether a task names a stored image that its stack no longer has.
+func (v View) LacksImage(stack string, t *api.TaskSpec) bool {
+	return slices.ContainsFunc(spec.StoredImages(t), func(image *api.PlatformImage) bool {
+		return v.Image(stack, image.Id) == nil
+	})
+}
+
+// Pushers returns who has pushed an image. If its row doesn't say, they are only known to have had its stack.
+func Pushers(image *api.Image) []*api.ImagePusher {
+	if image != nil && len(image.Pushers) == 0 {
+		return []*api.ImagePusher{{Stacks: []string{image.Stack}}}
 	}
-	return named
+	return image.GetPushers()
 }
 
 // checkImages refuses a service of a release that names an image without a row. Drafts check that too, but the row may
@@ -66,7 +119,15 @@ func (w *writer) putImage(image *api.Image) error {
 		return refuse(Invalid, "an image needs a stack and an id")
 	}
 	image = proto.CloneOf(image)
-	earlier := slices.DeleteFunc(slices.Clone(w.Image(image.Stack, image.Id).GetSources()), func(source string) bool {
+	old := w.Image(image.Stack, image.Id)
+	if len(image.Pushers) > 0 { // a later push doesn't make the sources of an earlier one more credible
+		all := slices.Concat(Pushers(old), image.Pushers)
+		compare := func(a, b *api.ImagePusher) int { return slices.Compare(a.Stacks, b.Stacks) }
+		slices.SortFunc(all, compare)
+		image.Pushers = slices.CompactFunc(all, func(a, b *api.ImagePusher) bool { return compare(a, b) == 0 })
+	}
+	image.TakenFrom = cmp.Or(old.GetTakenFrom(), image.TakenFrom)
+	earlier := slices.DeleteFunc(slices.Clone(old.GetSources()), func(source string) bool {
 		return slices.Contains(image.Sources, source)
 	})
 	sources := append(earlier, image.Sources...)
@@ -82,7 +143,7 @@ func (w *writer) removeImage(m *api.RemoveImage) error {
 		return nil
 	case !proto.Equal(image.PushedAt, m.PushedAt):
 		return refuse(InUse, "image %s of stack %q was just pushed again", m.Id, m.Stack)
-	case w.NamedImages(m.Stack)[m.Id]:
+	case m.OldReleases && w.UsedImages(m.Stack)[m.Id], !m.OldReleases && w.NamedImages(m.Stack)[m.Id]:
 		return refuse(InUse, "a release of stack %q uses image %s", m.Stack, m.Id)
 	}
 	w.delete(imageTable, image)

@@ -65,5 +65,5 @@ func (c Cluster) Push(
 
 // Tag implements Store.
 func (c Cluster) Tag(ctx context.Context, image *api.Image, sources []string) (*api.Image, error) {
-	return push.Tag(ctx, c.Client, image, sources)
+	return push.Tag(ctx, c.Client, c.Stack.Name, image, sources)
 }

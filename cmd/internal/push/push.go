@@ -30,7 +30,7 @@ type Request struct {
 	Name     string // of the build, for people
 	Image    *imagearchive.Image
 	Sources  []string  // as in api.Image
-	Progress io.Writer // gets a bar if it is a terminal, and a line at the end; nil: nothing is shown
+	Progress io.Writer // gets the progress, and a line at the end; nil: nothing is shown
 }
 
 // Image pushes an image of an archive for a stack, and returns its row once a majority of the engines has it. If ctx
@@ -39,9 +39,14 @@ func Image(ctx context.Context, client clients.Cluster, r Request) (*api.Image, 
 	return newPusher(client, r, usualPace).run(ctx)
 }
 
-// Tag adds sources to an image that the stack has, without sending a layer.
-func Tag(ctx context.Context, client clients.Cluster, image *api.Image, sources []string) (*api.Image, error) {
-	p := newPusher(client, Request{Stack: image.Stack, Sources: sources}, usualPace)
+// Tag adds sources to a stored image, without sending a layer. If that is another stack's image, this one takes it.
+func Tag(
+	ctx context.Context, client clients.Cluster, stack string, image *api.Image, sources []string,
+) (*api.Image, error) {
+	p := newPusher(client, Request{Stack: stack, Sources: sources}, usualPace)
+	if image.Stack != stack {
+		p.from = image.Stack
+	}
 	last, err := p.commit(ctx, image.Config)
 	if err != nil {
 		return nil, err
@@ -58,6 +63,7 @@ type pusher struct {
 	client  clients.Cluster
 	pace    pace
 	display *display
+	from    string // as in api.CommitImageRequest
 }
 
 func newPusher(client clients.Cluster, r Request, pace pace) *pusher {
@@ -173,7 +179,7 @@ func (p *pusher) send(ctx context.Context, n int, progress func(offset, read, se
 // commit returns the last response of CommitImage, which has either the image or missing layers. It doesn't limit how
 // long the engines copy layers: the leader watches that, and pings notice a dead connection.
 func (p *pusher) commit(ctx context.Context, config []byte) (last *api.CommitImageResponse, err error) {
-	request := &api.CommitImageRequest{Stack: p.Stack, Config: config, Sources: p.Sources}
+	request := &api.CommitImageRequest{Stack: p.Stack, Config: config, Sources: p.Sources, From: p.from}
 	err = p.persist(ctx, func(ctx context.Context, reached func(int64)) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -187,13 +188,13 @@ func TestLayersThatKeepDisappearing(t *testing.T) {
 func TestTag(t *testing.T) {
 	c, image := newCluster(t, 1), imageOf(t, []byte("layer"))
 	row, sources := &api.Image{Stack: "shop", Id: image.ID, Config: image.JSON}, []string{"other"}
-	if _, err := Tag(t.Context(), c.client, row, sources); !errors.Is(err, ErrLayersMissing) {
+	if _, err := Tag(t.Context(), c.client, row.Stack, row, sources); !errors.Is(err, ErrLayersMissing) {
 		t.Errorf("without the layer: got %v", err)
 	}
 	if _, err := Image(t.Context(), c.client, Request{Stack: "shop", Image: image}); err != nil {
 		t.Fatal(err)
 	}
-	got, err := Tag(t.Context(), c.client, row, sources)
+	got, err := Tag(t.Context(), c.client, row.Stack, row, sources)
 	if err != nil || got.Id != image.ID || !slices.Equal(got.Sources, sources) || c.received() != 1 {
 		t.Errorf("got %v after %d chunks: %v", got, c.received(), err)
 	}
@@ -206,4 +207,19 @@ func TestBar(t *testing.T) {
 	if want := "[============------------]  50%  layer 1 of 2, 3 MiB sent"; d.status != want {
 		t.Errorf("the bar is %q, want %q", d.status, want)
 	}
+}
+
+func TestProgressWithoutATerminal(t *testing.T) {
+	image := imageOf(t)
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		d := newDisplay(Request{Name: "app", Image: image, Progress: &out})
+		for i := range 12 {
+			d.sending(1, 1, float64(i)/20, 1<<20)
+			<-time.After(time.Second)
+		}
+		if s := out.String(); strings.Count(s, "\n") != 2 || !strings.HasSuffix(s, "layer 1 of 1, 11 MiB sent\n") {
+			t.Errorf("want a line every five seconds, got:\n%s", &out)
+		}
+	})
 }

@@ -20,6 +20,9 @@ func printBuilds(out io.Writer, builds []*api.PlannedBuild) {
 		fmt.Fprintf(out, "  %s for %s\n", b.Name, strings.Join(b.Services, ", "))
 		for _, image := range b.Images {
 			fmt.Fprintf(out, "    %s: %s\n", image.Platform, storedImage(image))
+			if image.TakenFrom != "" {
+				fmt.Fprintf(out, "      taken from stack %s, which has the same source\n", image.TakenFrom)
+			}
 		}
 		for _, platform := range b.Unbuilt {
 			fmt.Fprintf(out, "    %s: would be built\n", platform)

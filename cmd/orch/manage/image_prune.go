@@ -18,7 +18,7 @@ import (
 )
 
 type imagePruneOptions struct {
-	dryRun, recent, yes bool
+	dryRun, recent, oldReleases, yes bool
 }
 
 func imagePrune() *cobra.Command {
@@ -29,7 +29,10 @@ func imagePrune() *cobra.Command {
 
 Engines keep the images of all kept releases, and those that were pushed in the
 last 24 hours, as a release may be about to use them. --recent removes unused
-recent pushes, too.
+recent pushes, too. --old-releases also removes the images of older and failed
+releases, so you can't roll back to those any more. What a stack runs and what a
+plain ` + "`orch rollback`" + ` would deploy always stay. The command lists what keeps
+each image that remains on the engines.
 
 Nodes keep the images of containers and of each stack's current and previous
 release. They only remove images that orch has loaded or pulled, and never
@@ -43,17 +46,28 @@ Asks for confirmation; without a terminal, it needs --yes.`,
 	})
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only list what would be removed")
 	cmd.Flags().BoolVar(&o.recent, "recent", false, "also remove unused pushes of the last 24 hours")
+	cmd.Flags().BoolVar(&o.oldReleases, "old-releases", false, "also remove images that only older releases use")
 	cli.YesFlag(cmd, &o.yes)
 	return cmd
 }
 
 func (o imagePruneOptions) run(cmd *cobra.Command, client clients.Cluster) error {
-	plan, recent, err := planImagePrune(cmd.Context(), client)
+	plan, listed, err := planImagePrune(cmd.Context(), client)
 	if err != nil {
 		return err
 	}
-	if o.recent {
-		plan.Stored, recent = append(plan.Stored, recent...), nil
+	var kept, old []*api.ListedImage
+	for _, l := range listed {
+		switch {
+		case l.KeptFor == api.KeptForHistory && o.oldReleases:
+			plan.Stored, old = append(plan.Stored, l.Image), append(old, l)
+		case l.KeptFor == api.KeptForPush && o.recent:
+			plan.Stored = append(plan.Stored, l.Image)
+		case l.KeptFor == "" && o.oldReleases:
+			return errors.New("--old-releases needs a newer orch on the cluster: `orch upgrade` installs it")
+		default:
+			kept = append(kept, l)
+		}
 	}
 	isEmpty := len(plan.Stored)+len(plan.OnNodes) == 0
 	if isEmpty {
@@ -61,10 +75,8 @@ func (o imagePruneOptions) run(cmd *cobra.Command, client clients.Cluster) error
 	} else if err := pruneTable(plan).Print(cmd, "table"); err != nil {
 		return err
 	}
-	if len(recent) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Keeping %s pushed in the last 24 hours; --recent includes those.\n",
-			cli.Counted(len(recent), "unused image"))
-	}
+	render.PrintKeptImages(cmd.ErrOrStderr(), kept)
+	render.PrintLostRollbacks(cmd.ErrOrStderr(), old)
 	printSilentNodes(cmd, plan.Silent)
 	switch {
 	case isEmpty:
@@ -75,15 +87,16 @@ func (o imagePruneOptions) run(cmd *cobra.Command, client clients.Cluster) error
 	if err := cli.Confirm(cmd, o.yes, fmt.Sprintf("Remove %s?", render.CountImages(plan))); err != nil {
 		return err
 	}
-	r, err := client.PruneImages(cmd.Context(), connect.NewRequest(&api.PruneImagesRequest{Prune: plan}))
+	request := &api.PruneImagesRequest{Prune: plan, OldReleases: o.oldReleases}
+	r, err := client.PruneImages(cmd.Context(), connect.NewRequest(request))
 	if err != nil {
 		return err
 	}
 	return reportPruned(cmd, r.Msg.Removed)
 }
 
-// planImagePrune returns the cluster's plan, and the images that it only leaves out because they were pushed recently.
-func planImagePrune(ctx context.Context, client clients.Cluster) (*api.ImagePrune, []*api.Image, error) {
+// planImagePrune returns the cluster's plan, and the stored images that it leaves out.
+func planImagePrune(ctx context.Context, client clients.Cluster) (*api.ImagePrune, []*api.ListedImage, error) {
 	all, err := client.ListImages(ctx, connect.NewRequest(&api.ListImagesRequest{}))
 	if err != nil {
 		return nil, nil, err
@@ -92,14 +105,17 @@ func planImagePrune(ctx context.Context, client clients.Cluster) (*api.ImagePrun
 	if err != nil {
 		return nil, nil, err
 	}
-	var recent []*api.Image
+	var others []*api.ListedImage
 	for _, l := range all.Msg.Images {
 		isSame := func(image *api.Image) bool { return image.Stack == l.Image.Stack && image.Id == l.Image.Id }
-		if len(l.Releases) == 0 && !slices.ContainsFunc(r.Msg.Prune.Stored, isSame) {
-			recent = append(recent, l.Image)
+		if l.KeptFor == "" && len(l.Releases) == 0 { // engines of 0.1.0 give no reasons
+			l.KeptFor = api.KeptForPush
+		}
+		if !slices.ContainsFunc(r.Msg.Prune.Stored, isSame) {
+			others = append(others, l)
 		}
 	}
-	return r.Msg.Prune, recent, nil
+	return r.Msg.Prune, others, nil
 }
 
 func pruneTable(plan *api.ImagePrune) *cli.Table {

@@ -86,7 +86,7 @@ func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.Platf
 	}
 	declared := build.Spec.Platforms
 	for i, image := range images {
-		switch row := v.Image(d.Release.Stack, image.Id); {
+		switch row := d.imageRow(v, image.Id); {
 		case i > 0 && images[i-1].Platform == image.Platform:
 			return nil, invalid("the request has two images of %s for %s", out.Name, image.Platform)
 		case len(declared) > 0 && !slices.Contains(declared, image.Platform):
@@ -107,6 +107,34 @@ func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.Platf
 		}
 	}
 	return out, nil
+}
+
+// imageRow returns the stack's row of an image, or nil. A plan may also name one that the stack would take.
+func (d *Draft) imageRow(v state.View, id string) *api.Image {
+	if row := v.Image(d.Release.Stack, id); row != nil || !d.onlyPlan {
+		return row
+	}
+	for _, built := range d.built {
+		for _, ref := range built.Offered {
+			if row := proto.CloneOf(v.Image(ref.Stack, ref.Id)); row != nil && row.Id == id {
+				row.Stack, row.TakenFrom = d.Release.Stack, row.Stack
+				return row
+			}
+		}
+	}
+	return nil
+}
+
+// checkPruned refuses to return to a release whose images were pruned.
+func checkPruned(v state.View, stack *api.StackSpec) error {
+	for _, svc := range stack.Services {
+		if v.LacksImage(stack.Name, svc.Task) {
+			return refusal(Blocked, fmt.Errorf("the image that service %q had in that release was pruned: check out "+
+				"its source and run `orch deploy`, or choose a release that `orch image ls %s` lists",
+				svc.Name, stack.Name))
+		}
+	}
+	return nil
 }
 
 // builtName returns the name that people see for the images of a build, such as "build:.@1a2b3c4d5e6f".

@@ -7,10 +7,11 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/security/ca"
 	"orch/engine/spec"
 )
 
-// FindImages returns, for each build of a stack, the platforms that it needs and the stack's images of its source.
+// FindImages returns, for each build of a stack, the platforms that it needs and the images of its source.
 func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([]*api.FoundImages, error) {
 	stack := req.GetSpec().GetName()
 	if stack == "" {
@@ -28,9 +29,12 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, &api.FoundImages{
+		found := &api.FoundImages{
 			Key: build.Key, Platforms: platforms, Images: bySource(rows, req.Sources[build.Key], running[build.Key]),
-		})
+		}
+		found.Offered, found.Withheld = offer(v, ca.From(ctx), req, build)
+		found.Unrelated = req.From != "" && runningImages(v, req.From)[build.Key] == nil
+		all = append(all, found)
 	}
 	return all, nil
 }

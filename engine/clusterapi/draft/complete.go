@@ -42,6 +42,8 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 		if err := d.fillBuilds(v); err != nil {
 			return nil, err
 		}
+	} else if err := checkPruned(v, stack); err != nil {
+		return nil, err
 	}
 	if err := CheckClaims(ctx, v, stack, d.KeepStopped); err != nil {
 		return nil, err

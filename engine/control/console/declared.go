@@ -33,8 +33,11 @@ func Declared(v state.View, svc *api.Service, release uint64) (*api.ServiceSpec,
 	return s, nil
 }
 
-// checkAvailable returns an error if a task needs a secret or another stack's network that it can no longer have.
+// checkAvailable returns an error if a task needs an image, a secret or a network that it can no longer have.
 func checkAvailable(v state.View, stack string, task *api.TaskSpec) error {
+	if v.LacksImage(stack, task) {
+		return fmt.Errorf("its image was pruned: `orch image ls %s` shows which releases still have theirs", stack)
+	}
 	for _, ref := range task.Secrets {
 		isKept := func(owner string) bool { return v.Secret(state.SecretID(owner, ref.Name)+"@"+ref.Digest) != nil }
 		if !isKept(stack) && !isKept("") {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
 	"orch/engine/state"
 )
 
@@ -31,6 +32,42 @@ func Unused(v state.View, now time.Time) (unused []*api.Image, next time.Time) {
 		}
 	}
 	return unused, next
+}
+
+// Reasons returns why the engines keep each of the images, as in ListedImage.KeptFor.
+func Reasons(v state.View, now time.Time, images ...*api.Image) (reasons []string) {
+	byStack := map[string]map[string]string{}
+	for _, image := range images {
+		if byStack[image.Stack] == nil {
+			byStack[image.Stack] = namedFor(v, image.Stack)
+		}
+		reason := byStack[image.Stack][image.Id]
+		if reason == "" && image.PushedAt.AsTime().Add(pushedFor).After(now) {
+			reason = api.KeptForPush
+		}
+		reasons = append(reasons, reason)
+	}
+	return reasons
+}
+
+// namedFor returns the strongest reason for each image that a stack names, by id.
+func namedFor(v state.View, stack string) map[string]string {
+	reasons, used, previous := map[string]string{}, v.UsedImages(stack), state.ImageSet{}
+	if st := v.Stack(stack); st != nil && !st.Removed {
+		used.Add(draft.Effective(v, st).GetServices()...) // what scaling and restarts deploy
+		previous.Add(draft.RollbackTargets(v, stack)...)
+	}
+	for id := range v.NamedImages(stack) {
+		switch {
+		case used[id]:
+			reasons[id] = api.KeptForUse
+		case previous[id]:
+			reasons[id] = api.KeptForRollback
+		default:
+			reasons[id] = api.KeptForHistory
+		}
+	}
+	return reasons
 }
 
 // Next is the leader's loop: it removes the rows of unused images. Each engine then deletes their layers.

@@ -164,3 +164,32 @@ func TestNextProperties(t *testing.T) {
 		}
 	})
 }
+
+// What a stack runs and what its next rollback needs outlast a prune of old releases.
+func TestPruningOldReleases(t *testing.T) {
+	for steps, want := range map[string]string{
+		"a b c d":                 "c d",
+		"a b c scale scale scale": "b c",
+		"a b c bad bad":           "b c",
+		"a b c +x stop":           "b c x",
+	} {
+		t.Run(steps, func(t *testing.T) {
+			c := newCluster(t)
+			for step := range strings.FieldsSeq(steps) {
+				c.do(step)
+			}
+			v := c.State.View()
+			for i, reason := range keep.Reasons(v, c.Now, v.Images()...) {
+				if reason == api.KeptForHistory || reason == api.KeptForUse {
+					remove := keep.Remove(v.Images()[i])
+					_, err := c.Propose(remove)
+					require.ErrorContains(t, err, "uses image")
+					remove.GetRemoveImage().OldReleases = true
+					_, err = c.Propose(remove)
+					require.Equal(t, reason == api.KeptForUse, err != nil, err)
+				}
+			}
+			require.Equal(t, want, names(c.stored()))
+		})
+	}
+}

@@ -16,13 +16,13 @@ func Allows(role string, patterns []string, procedure string, stacks ...string) 
 		return false
 	}
 	if len(stacks) == 0 {
-		return covers(patterns, "")
+		return Covers(patterns, "")
 	}
-	return !slices.ContainsFunc(stacks, func(stack string) bool { return !covers(patterns, stack) })
+	return !slices.ContainsFunc(stacks, func(stack string) bool { return !Covers(patterns, stack) })
 }
 
-// covers reports whether an operator's patterns include a stack. Empty is what belongs to the whole cluster.
-func covers(patterns []string, stack string) bool {
+// Covers reports whether an operator's patterns include a stack. Empty is what belongs to the whole cluster.
+func Covers(patterns []string, stack string) bool {
 	return len(patterns) == 0 || stack != "" && slices.ContainsFunc(patterns, func(pattern string) bool {
 		ok, err := path.Match(pattern, stack)
 		return ok && err == nil

@@ -42,7 +42,7 @@ func MayChange(v state.View, id ca.Identity, stack string) error {
 		return refuse(connect.CodePermissionDenied, "", "operator %q is no longer known to the cluster", id.ID)
 	}
 	patterns := v.Operator(id.ID).GetStacks()
-	if covers(patterns, stack) {
+	if Covers(patterns, stack) {
 		return nil
 	}
 	what := "stack " + stack
