@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"orch/engine/api"
@@ -31,7 +32,15 @@ func (j *job) docker(platform string) docker { return docker{host: j.Builders[pl
 // build builds the context for a platform, and pushes the image.
 func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 	fmt.Fprintf(j.Log, "Building %s for %s.\n", j.name, platform)
+	var sources []string
+	var inspecting sync.WaitGroup // each call of docker takes tens of milliseconds
+	inspecting.Go(func() {
+		for _, base := range j.bases(ctx, platform) {
+			sources = append(sources, base.source())
+		}
+	})
 	b, err := j.docker(platform).builder(ctx, j.inputs)
+	inspecting.Wait()
 	if err != nil {
 		return nil, err
 	}
@@ -54,10 +63,6 @@ func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 		}
 		defer func() { a.close(isUnchanged) }()
 		folder = a.path()
-	}
-	var sources []string
-	for _, base := range j.bases(ctx, platform) {
-		sources = append(sources, base.source())
 	}
 	tag := cacheTag(j.inputs, platform)
 	id, release, err := b.build(ctx, append(b.args(j.inputs, platform, j.Rebuild), "--tag="+tag, folder), platform)

@@ -29,7 +29,8 @@ func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundI
 			f, earlier := cmp.Or(found[j.Key], &api.FoundImages{}), all[j.Key]
 			count := len(f.Images)
 			f.Images = j.merge(ctx, earlier.GetImages(), f.Images)
-			all[j.Key] = f
+			f.Offered = j.merge(ctx, earlier.GetOffered(), f.Offered)
+			f.Withheld, all[j.Key] = cmp.Or(f.Withheld, earlier.GetWithheld()), f
 			// With one view, all of its images have the former source too, so the store has chosen among them.
 			_, missing := decide(j.Spec, f, false)
 			isSettled := len(j.stamp.sources()) == 1 && len(missing) == 0 && len(f.Images) == count
