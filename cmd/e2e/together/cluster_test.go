@@ -45,7 +45,7 @@ type cluster struct {
 	before     state.View      // of that command
 	rows       rows            // all that the state holds
 	previews   map[string]bool // whether a stack had a ttl when it last existed
-	disposable map[string]bool // whether the task that last started with a volume was of a preview
+	disposable map[string]bool // whether a volume was last created or used by a preview
 	kept       map[string]bool // the stacks that have had no ttl, or whose data was brought back after their end
 	rewinds    map[string]bool // the stacks whose data an operator has asked to roll back
 	called     map[string]bool // the methods of the API
@@ -154,6 +154,9 @@ func (c *cluster) committed(v state.View, deltas []state.Delta) error {
 			for _, data := range v.TaskData(t) {
 				c.disposable[api.VolumeID(stack, data.Name)] = c.previews[stack]
 			}
+		}
+		if row, is := d.After.(*api.Volume); is && d.Before == nil && c.previews[row.Stack()] {
+			c.disposable[row.Id] = true // its tasks may never become ready
 		}
 		c.noteOwnKey(v, d)
 		c.check(c.rows.apply(d))

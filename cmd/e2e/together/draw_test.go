@@ -75,7 +75,7 @@ var steps = []step{
 	{"SetMaintenance", 2, "orch route maintenance {on|on|off} {www|STACK}.test"},
 	{"SetRouteSettings", 1, "orch route settings --http-port {80|8001}"},
 	{"CommitImage", 1, "push STACK"},
-	{"PruneImages", 1, "orch image prune --recent"},
+	{"PruneImages", 1, "orch image prune --recent --old-releases"},
 	{"PutRegistryLogin", 1, "orch registry login registry.test --username ann --password-stdin"},
 	{"DeleteRegistryLogin", 1, "orch registry logout registry.test"},
 	{"PutWebhook", 1, "orch webhook add chat https://chat.test/"},
