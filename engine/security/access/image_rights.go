@@ -39,7 +39,7 @@ func ImageRights(v state.View, stack string, task *api.TaskSpec) *api.ImageRight
 	if needsIDs {
 		patterns, exists := v.HolderStacks(holder)
 		for _, image := range v.Images() {
-			if image.Stack == stack || exists && covers(patterns, image.Stack) {
+			if image.Stack == stack || exists && Covers(patterns, image.Stack) {
 				rights.Ids = append(rights.Ids, image.Id)
 			}
 		}
