@@ -181,6 +181,7 @@ func TestBuiltImagesOnHosts(t *testing.T) {
 		d.part("a failed build", (*developer).failsToBuild),
 		d.part("a flipped bit and pruned nodes", (*developer).rollsBackPastDamage),
 		d.part("an engine killed during and after a push", (*developer).losesEngines),
+		d.part("promotion", (*developer).promotes),
 		d.part("a full disk", (*developer).fillsDisks),
 		d.part("engines without layers", (*developer).losesLayers),
 	)
@@ -265,6 +266,23 @@ func (d *developer) losesEngines() {
 	}
 	d.runs("v-large", d.Hosts...)
 	d.replicated()
+}
+
+// promotes deploys what another stack has built, without Docker, and runs it after that stack is gone.
+func (d *developer) promotes() {
+	d.write("app/version", []byte("v-tested"))
+	d.write("staging.star", []byte(`stack("staging", services = [service("web", image = build("app"), replicas = 0)])`))
+	d.orch("deploy", "staging.star")
+	d.docker = "unix://" + filepath.Join(d.dir, "absent")
+	plan, _ := d.try("plan", "app.star") // it exits with 3
+	e2e.Says(d.T, plan, "taken from stack staging")
+	plan, _ = d.try("plan", "app.star", "--out", "app.plan")
+	e2e.Says(d.T, plan, "Taking build:app", "taken from stack staging")
+	d.write("app/version", []byte("v-untested"))
+	d.refused("has no image of this source", "deploy", "app.star", "--images-from", "staging")
+	d.orch("stack", "rm", "staging", "--yes")
+	d.orch("deploy", "--plan", "app.plan")
+	d.runs("v-tested", d.Hosts...)
 }
 
 func (d *developer) fillsDisks() {

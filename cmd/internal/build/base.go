@@ -120,5 +120,7 @@ func (j *job) dropOutdated(ctx context.Context, found *api.FoundImages) {
 	if len(names) > 0 {
 		fmt.Fprintf(j.Log, "The base image %s of %s has changed.\n", names[0], j.name)
 	}
-	found.Offered = slices.DeleteFunc(found.Offered, isOutdated)
+	if j.From == "" {
+		found.Offered = slices.DeleteFunc(found.Offered, isOutdated)
+	}
 }

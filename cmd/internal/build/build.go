@@ -22,6 +22,7 @@ type Options struct {
 	Dir      string    // of the root playbook
 	Playbook string    // path of the root playbook, for advice on .dockerignore; empty: none
 	Rebuild  bool      // build without Docker's cache, even if the stack has an image of the source
+	From     string    // the stack whose images are taken instead of building; the Store has to offer only those
 	DryRun   bool      // only say what would be built
 	Builders Builders  // nil: the current Docker builds for all platforms
 	Log      io.Writer // for progress, and the output of programs
@@ -31,15 +32,16 @@ type Options struct {
 type Result struct {
 	Key, Name string
 	Services  []string
-	Images    []*api.Image // sorted by platform
-	Built     []string     // platforms whose images this command made
-	Unbuilt   []string     // platforms that a dry run left without an image
+	Images    []*api.Image    // sorted by platform
+	Built     []string        // platforms whose images this command made
+	Taken     []*api.ImageRef // the rows of other stacks that it took images from, or that a dry run would
+	Unbuilt   []string        // platforms that a dry run left without an image
 }
 
 // Table returns results as a request for a plan or a release carries them.
 func Table(results []Result) (table []*api.BuiltImages) {
 	for _, r := range results {
-		row := &api.BuiltImages{Key: r.Key, Unbuilt: r.Unbuilt}
+		row := &api.BuiltImages{Key: r.Key, Unbuilt: r.Unbuilt, Offered: r.Taken}
 		for _, image := range r.Images {
 			row.Images = append(row.Images, &api.PlatformImage{Platform: image.Platform, Id: image.Id})
 		}
@@ -137,12 +139,16 @@ func (j *job) run(ctx context.Context, found *api.FoundImages) (Result, error) {
 		r.Services = append(r.Services, svc.Name)
 	}
 	j.dropOutdated(ctx, found)
+	var err error
+	if r.Taken, err = j.promote(ctx, found); err != nil {
+		return r, err
+	}
 	var missing []string
 	r.Images, missing = decide(j.Spec, found, j.Rebuild)
 	switch {
 	case len(r.Images)+len(missing) == 0:
 		return r, errors.New("the cluster named no platform for it: pass platforms = [\"linux/amd64\"] to build()")
-	case len(missing) == 0 && !j.DryRun:
+	case len(missing)+len(r.Taken) == 0 && !j.DryRun:
 		fmt.Fprintf(j.Log, "The source of %s is unchanged: the cluster has its image.\n", j.name)
 	case len(missing) > 0 && j.inputs != nil:
 		j.advise()

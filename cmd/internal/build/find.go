@@ -33,7 +33,7 @@ func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundI
 			f.Withheld, all[j.Key] = cmp.Or(f.Withheld, earlier.GetWithheld()), f
 			// With one view, all of its images have the former source too, so the store has chosen among them.
 			_, missing := decide(j.Spec, f, false)
-			isSettled := len(j.stamp.sources()) == 1 && len(missing) == 0 && len(f.Images) == count
+			isSettled := len(j.stamp.sources()) == 1 && len(missing) == 0 && len(f.Images) == count && j.From == ""
 			if round+1 < len(j.sources) && !isSettled {
 				open = append(open, j)
 			}

@@ -20,7 +20,7 @@ type Store interface {
 	Find(ctx context.Context, sources map[string]string) (map[string]*api.FoundImages, error)
 	// Push stores an image. name is for messages.
 	Push(ctx context.Context, name string, image *imagearchive.Image, sources []string) (*api.Image, error)
-	// Tag adds sources to a stored image, or returns push.ErrLayersMissing.
+	// Tag adds sources to a stored image, or returns push.ErrLayersMissing. It takes another stack's image.
 	Tag(ctx context.Context, image *api.Image, sources []string) (*api.Image, error)
 }
 
@@ -28,6 +28,7 @@ type Store interface {
 type Cluster struct {
 	Client   clients.Cluster
 	Stack    *api.StackSpec
+	From     string // as in Options
 	Progress io.Writer
 }
 
@@ -41,7 +42,8 @@ func (c Cluster) Find(ctx context.Context, sources map[string]string) (map[strin
 	for _, config := range stack.Configs {
 		config.Content = nil
 	}
-	r, err := c.Client.FindImages(ctx, connect.NewRequest(&api.FindImagesRequest{Spec: stack, Sources: sources}))
+	request := &api.FindImagesRequest{Spec: stack, Sources: sources, From: c.From}
+	r, err := c.Client.FindImages(ctx, connect.NewRequest(request))
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		return nil, errOldEngine
 	} else if err != nil {

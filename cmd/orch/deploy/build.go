@@ -2,11 +2,13 @@ package deploy
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/build"
@@ -14,16 +16,19 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // buildFlags are the flags of the commands that build images.
 type buildFlags struct {
-	rebuild  bool
-	builders build.Builders
+	rebuild    bool
+	imagesFrom string
+	builders   build.Builders
 }
 
 func (f *buildFlags) addBuildFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.rebuild, "rebuild", false, "build unchanged sources again, without Docker's cache")
+	cmd.Flags().StringVar(&f.imagesFrom, "images-from", "", "take this `STACK`'s images instead of building")
 	cmd.Flags().Var(&f.builders, "builder",
 		"build for an architecture on another Docker,\nsuch as arm64=ssh://host; may be repeated")
 }
@@ -33,10 +38,37 @@ func (f *buildFlags) addBuildFlags(cmd *cobra.Command) {
 func (f buildFlags) build(
 	cmd *cobra.Command, client clients.Cluster, stack *api.StackSpec, path string, dryRun bool,
 ) ([]build.Result, error) {
+	if err := f.checkImagesFrom(cmd, client, stack); err != nil {
+		return nil, err
+	}
 	log := cmd.ErrOrStderr()
-	return build.Run(cmd.Context(), build.Cluster{Client: client, Stack: stack, Progress: log}, stack, build.Options{
+	store := build.Cluster{Client: client, Stack: stack, From: f.imagesFrom, Progress: log}
+	return build.Run(cmd.Context(), store, stack, build.Options{
 		Dir: filepath.Dir(path), Playbook: path, Rebuild: f.rebuild, DryRun: dryRun, Builders: f.builders, Log: log,
+		From: f.imagesFrom,
 	})
+}
+
+// offersImages is the command set since which all engines offer the images of other stacks.
+const offersImages = 12
+
+// checkImagesFrom returns an error if --images-from would have no effect.
+func (f buildFlags) checkImagesFrom(cmd *cobra.Command, client clients.Cluster, stack *api.StackSpec) error {
+	switch {
+	case !cmd.Flags().Changed("images-from"):
+		return nil
+	case f.imagesFrom == "":
+		return cli.Exit(2, "orch: --images-from needs the name of a stack")
+	case f.rebuild:
+		return cli.Exit(2, "orch: --images-from takes images instead of building them: leave it or --rebuild out")
+	case len(spec.Builds(stack)) == 0:
+		return cli.Exit(2, "orch: --images-from only takes built images, and the playbook has no build(): leave it out")
+	}
+	info, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
+	if err == nil && info.Msg.Cluster.GetVersion() < offersImages {
+		return errors.New("--images-from needs a newer orch on the cluster: `orch upgrade` installs it")
+	}
+	return err
 }
 
 // builtImage is an element of the output of `orch build -o json`.
@@ -66,6 +98,10 @@ Nothing is built if the stack has an image of the same source: the context after
 .dockerignore, the Dockerfile, the target and the arguments. The source doesn't
 include pulled base images, downloads or the values of secrets; to pick up a
 change in those, use ` + "`orch deploy --rebuild`" + `.
+
+If another stack that you may deploy has an image of the source, that is taken
+instead, so production runs what staging has tested. orch says if it only does
+that with --images-from, as for a build with secrets.
 
 The cluster keeps an image that no release uses for 24 hours. Exits with 1 if a
 build fails, and with 2 if the playbook is invalid.`,
@@ -104,6 +140,8 @@ func printBuilt(cmd *cobra.Command, stack string, results []build.Result, output
 			isBuilt, status := slices.Contains(r.Built, image.Platform), "unchanged"
 			if isBuilt {
 				status = "built"
+			} else if slices.ContainsFunc(r.Taken, func(ref *api.ImageRef) bool { return ref.Id == image.Id }) {
+				status = "taken"
 			}
 			all = append(all, builtImage{stack, r.Name, r.Services, image.Platform, image.Id, isBuilt})
 			id := cli.ShortID(strings.TrimPrefix(image.Id, "sha256:"))

@@ -91,9 +91,9 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	if o.plan != "" && o.noStart {
 		return cli.Exit(2, "orch: a plan starts its stack: leave out --no-start or --plan")
 	}
-	if o.plan != "" && (o.rebuild || o.builders != nil) {
+	if o.plan != "" && (o.rebuild || o.builders != nil || o.imagesFrom != "") {
 		return cli.Exit(2, "orch: a plan includes its images: "+
-			"leave --rebuild and --builder out, or plan again with them")
+			"leave --rebuild, --builder and --images-from out, or plan again with them")
 	}
 	if path != "" {
 		var err error
