@@ -12,6 +12,7 @@ import (
 
 	"orch/internal/bytesize"
 	"orch/internal/diskspace"
+	"orch/internal/wake"
 )
 
 // disk is a file system that Docker writes to.
@@ -83,15 +84,16 @@ func (r *Runtime) withRoom(ctx context.Context, fetch func() error) error {
 	if !isOutOfSpace(err) || r.cfg.MakeRoom == nil {
 		return err
 	}
+	disks := r.settledDisks(ctx)
 	hasRemoved, failed := r.cfg.MakeRoom(ctx, began)
 	if hasRemoved {
 		if err = fetch(); !isOutOfSpace(err) {
 			return err
 		}
+		disks = r.settledDisks(ctx)
 	}
 	state := "the disk is too full"
-	is, _ := r.traits(ctx, 2*traitsMaxAge) // without them, no disk is named
-	for _, d := range r.allDisks(is) {
+	for _, d := range disks {
 		state += fmt.Sprintf(", %s free in %s", bytesize.Format(int64(d.Free)), d.folder)
 	}
 	if failed != nil {
@@ -99,6 +101,23 @@ func (r *Runtime) withRoom(ctx context.Context, fetch func() error) error {
 	}
 	return fmt.Errorf("%w; %s; orch has no unused images left there, so delete other data or enlarge the disk",
 		err, state)
+}
+
+// settleTimeout is how long containerd's garbage collector may take to delete a failed download.
+const settleTimeout = 5 * time.Second
+
+// settledDisks returns the disks once a failed download no longer fills them. Cleaning needs a little room for logs.
+func (r *Runtime) settledDisks(ctx context.Context) []disk {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	is, _ := r.traits(ctx, 2*traitsMaxAge) // without them, no disk is known
+	for {
+		all := r.allDisks(is)
+		isFull := slices.ContainsFunc(all, func(d disk) bool { return d.Free < 1<<20 })
+		if !is.containerd || !isFull || !wake.Sleep(ctx, settleTimeout/100) {
+			return all
+		}
+	}
 }
 
 // isOutOfSpace goes by the text, as the daemon's errors have no other type.

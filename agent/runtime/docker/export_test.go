@@ -17,3 +17,6 @@ var (
 	ExistingOnly   = existingOnly
 	ExplainRemoved = explainRemoved
 )
+
+// ContentOf is contentOf.
+var ContentOf = contentOf

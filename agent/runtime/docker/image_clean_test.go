@@ -101,3 +101,13 @@ func TestCleaningRemovesOnlyWhatOrchPulled(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, use > 0 && use <= 1, use)
 }
+
+// `make test-docker29` runs this with the other image store.
+func TestAnImageHasOneContentInAllStores(t *testing.T) {
+	n := newNode(t, registrytest.Open)
+	n.Put("app", "1", map[string][]byte{"version": []byte("fixed")})
+	n.pull("app:1")
+	info, err := n.docker.ImageInspect(t.Context(), n.Host+"/app:1")
+	require.NoError(t, err)
+	require.Equal(t, uint64(0x828c09c0536c8dbd), docker.ContentOf(info))
+}

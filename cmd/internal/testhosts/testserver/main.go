@@ -16,7 +16,7 @@
 // With "get URL" it is a health check, which exits with 0 if the response is 200.
 // With "migrate PATH VERSION" it writes the version to the file, and fails if that has a later one.
 //
-// It exits on SIGTERM, or $GRACE (such as 2s) later if that is set.
+// It prints $GREETING at its start. It exits on SIGTERM, or $GRACE (such as 2s) later if that is set.
 package main
 
 import (
@@ -78,6 +78,9 @@ func main() {
 		host, _ := os.Hostname()
 		fmt.Fprintf(w, "%s\n%s\n", host, os.Getenv("TAG"))
 	})
+	if greeting := os.Getenv("GREETING"); greeting != "" {
+		fmt.Println(greeting)
+	}
 	grace, _ := time.ParseDuration(os.Getenv("GRACE"))
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM, os.Interrupt) // the first process of a container ignores them by default
