@@ -21,7 +21,7 @@ func printBuilds(out io.Writer, builds []*api.PlannedBuild) {
 		for _, image := range b.Images {
 			fmt.Fprintf(out, "    %s: %s\n", image.Platform, storedImage(image))
 			if image.TakenFrom != "" {
-				fmt.Fprintf(out, "      taken from stack %s instead of building the same source again\n", image.TakenFrom)
+				fmt.Fprintf(out, "      taken from stack %s instead of building it again\n", image.TakenFrom)
 			}
 		}
 		for _, platform := range b.Unbuilt {

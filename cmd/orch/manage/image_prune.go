@@ -34,7 +34,7 @@ releases, so you can't roll back to those any more. What a stack runs and what a
 plain ` + "`orch rollback`" + ` would deploy always stay. The command lists what keeps
 each image that remains on the engines.
 
-Nodes keep the images of containers and of each stack's current and previous
+Nodes keep the images of running tasks and of each stack's current and previous
 release. They only remove images that orch has loaded or pulled, and never
 delete one that you have tagged.
 
