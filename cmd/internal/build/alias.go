@@ -59,10 +59,8 @@ func (a *alias) path() string { return filepath.Join(a.work, a.Name) }
 // updates the files that it needs, on one builder.
 func (a *alias) admit(entries []entry) bool {
 	for _, e := range entries {
-		if !e.mode.IsRegular() {
-			continue
-		}
-		key, content := digest(e.file, fmt.Sprint(e.size, e.modified)), fmt.Sprintf("%.12x", e.content)
+		// The mode counts as content, because BuildKit also misses a change to that of a folder.
+		key, content := digest(e.file, fmt.Sprint(e.size, e.modified)), digest(e.content, e.mode.String())
 		if seen, ok := a.Seen[key]; ok && seen != content {
 			return false
 		}

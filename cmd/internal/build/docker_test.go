@@ -114,6 +114,15 @@ func TestFilesOfTheSameSizeAndTime(t *testing.T) {
 	}
 }
 
+func TestChmodOfAFolder(t *testing.T) {
+	needDocker(t)
+	p := newProject(t, tree{"Dockerfile": scratch + "COPY . /\n", "d/f": ""}, native)
+	for _, mode := range []os.FileMode{0o700, 0o755} {
+		require.NoError(t, os.Chmod(filepath.Join(p.dir, "d"), mode))
+		require.Equal(t, fmt.Sprintf("%o ", mode&0o555), p.deployed(here)["d"])
+	}
+}
+
 func TestRebuiltBase(t *testing.T) {
 	needDocker(t)
 	p := newProject(t, tree{"app/Dockerfile": "ARG B\nFROM $B\nCOPY Dockerfile /\n"}, native)
