@@ -69,7 +69,8 @@ func (v View) UsedImages(stack string) ImageSet {
 	for _, svc := range v.ServicesOf(stack) {
 		used.Add(svc.Spec, svc.StableSpec)
 		versions := map[string]bool{}
-		if r := v.Rollout(svc.RolloutId); !v.Settled(svc) {
+		// A release that fails also undoes its rollouts that have succeeded, and not always to the stable version.
+		if r := v.Rollout(svc.RolloutId); !v.Settled(svc) || r != nil && r.Release == v.Underway(stack).GetNumber() {
 			versions[r.FromVersion], versions[r.ToVersion] = true, true
 		}
 		for _, slot := range v.SlotsOf(svc.Id) {

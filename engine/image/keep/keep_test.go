@@ -14,6 +14,7 @@ import (
 	"orch/engine/image/keep"
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
+	"orch/engine/spec"
 )
 
 // cluster is a simulated cluster with a stack "s". Its images are named "a", "b" and so on; "bad" never starts.
@@ -192,4 +193,32 @@ func TestPruningOldReleases(t *testing.T) {
 			require.Equal(t, want, names(c.stored()))
 		})
 	}
+}
+
+// A release that supersedes a rollback returns to that one's target if it fails, even after a service has come through.
+func TestAReleaseInProgressKeepsWhatItWouldReturnTo(t *testing.T) {
+	c := newCluster(t)
+	for _, step := range []string{"a", "b", "c"} {
+		c.do(step)
+	}
+	c.Hold("s/app", api.TaskState_TASK_STATE_RUNNING)
+	first := c.State.View().Release("s", 1).Spec
+	_, err := c.Propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
+		Release:  &api.Release{Stack: "s", Spec: first, Repeats: 1, Pace: api.PacePolicy},
+		Versions: map[string]string{"app": spec.Version(first.Services[0].Task)}, BaseRelease: 3,
+	}}})
+	require.NoError(t, err)
+	next, late := stack("d", 1), stack("bad", 1).Services[0]
+	late.Name, next.Services = "late", append(next.Services, late)
+	c.Hold("s/late", api.TaskState_TASK_STATE_PREPARING)
+	require.NoError(t, c.PushImages(next))
+	_, err = c.Apply(next, "run")
+	require.NoError(t, err)
+	c.Release("s/app")
+	c.do("1m")
+	before := c.State.View()
+	c.Release("s/late")
+	c.do("20m")
+	require.Equal(t, id("a"), c.State.View().Service("s/app").Spec.Task.Images[0].Id)
+	require.Equal(t, []string{api.KeptForUse}, keep.Reasons(before, c.Now, before.Image("s", id("a"))))
 }
