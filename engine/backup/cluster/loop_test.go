@@ -51,7 +51,9 @@ func newRigAt(t *testing.T, to restic.KeyFile) *rig {
 		PutCluster: &api.Cluster{Id: "c", Name: "prod", Version: state.CommandSet},
 	}})
 	r.propose(&api.Command{Kind: &api.Command_PutBackupTarget{
-		PutBackupTarget: &api.BackupTarget{Name: "offsite", Url: to.URL, Sealed: sealed},
+		PutBackupTarget: &api.BackupTarget{
+			Name: "offsite", Url: to.URL, Sealed: sealed, KeyDigest: restic.KeyDigest(to.Key),
+		},
 	}})
 	return r
 }
@@ -152,4 +154,19 @@ func TestBackupsWaitForTheHostsOfARestore(t *testing.T) {
 	require.Equal(t, record.At.Add(holdFor), heldUntil(r.store.View(), record))
 	r.propose(&api.Command{Kind: &api.Command_PutNode{PutNode: &api.Node{Id: "1", Name: "n1"}}})
 	require.Zero(t, heldUntil(r.store.View(), record))
+}
+
+// BackUpALayer returns the key of a target with one backup, which has the file "layer" among its layers.
+func BackUpALayer(t *testing.T) restic.KeyFile {
+	restictest.Need(t)
+	key := restic.KeyFile{URL: t.TempDir(), Key: restic.NewKey()}
+	require.NoError(t, os.Mkdir(filepath.Join(key.URL, restic.ProbePath), 0o700))
+	r := newRigAt(t, key)
+	r.Link = func(_ context.Context, _ []*api.Image, to *layerfile.Store) ([]string, error) {
+		require.NoError(t, os.Mkdir(to.Dir, 0o700))
+		return nil, os.WriteFile(filepath.Join(to.Dir, "layer"), nil, 0o600)
+	}
+	r.lead()
+	require.Empty(t, r.work(&api.BackupRun{Id: "1", Kind: api.RunBackup}).Error)
+	return key
 }

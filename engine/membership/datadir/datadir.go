@@ -271,14 +271,19 @@ func (f *Folder) Leave() error {
 // Clock is the file in which an engine records when it last ran: a fitness.Timeline.
 const Clock = "clock.json"
 
-// ForgetLog deletes an engine's log and layers, because the node is no longer an engine.
-func (f *Folder) ForgetLog() error {
+// RemoveLog deletes an engine's log with its keys.
+func (f *Folder) RemoveLog() error {
 	for _, name := range []string{"raft.db", "snapshots", Clock} {
 		if err := os.RemoveAll(f.path(name)); err != nil {
 			return fmt.Errorf("cannot remove the engine's log: %w", err)
 		}
 	}
-	if err := f.UpdateKeys(func(k *Keys) { *k = Keys{Node: k.Node, Disk: k.Disk} }); err != nil {
+	return f.UpdateKeys(func(k *Keys) { *k = Keys{Node: k.Node, Disk: k.Disk} })
+}
+
+// ForgetLog deletes an engine's log and layers, because the node is no longer an engine.
+func (f *Folder) ForgetLog() error {
+	if err := f.RemoveLog(); err != nil {
 		return err
 	}
 	if err := f.removeLayers(); err != nil {

@@ -67,8 +67,9 @@ func FromTarget(
 	if err != nil {
 		return err
 	}
-	work := filepath.Join(f.Dir, datadir.BackupCache, "restore")
-	defer os.RemoveAll(filepath.Dir(work))
+	layers := &layerfile.Store{Dir: filepath.Join(f.Dir, datadir.Layers)}
+	work := cluster.WorkDir(layers.Dir)
+	defer os.RemoveAll(work)
 	repo := from.Repository(api.RepositoryPath(api.ClusterSubject))
 	repo.ReadOnly = r.Rehearsal
 	wanted := cluster.Wanted{ClusterID: from.ClusterID, Cluster: from.Cluster, At: at, Backup: id}
@@ -89,7 +90,6 @@ func FromTarget(
 	if err := beginRestore(f, record); err != nil {
 		return err
 	}
-	layers := &layerfile.Store{Dir: filepath.Join(f.Dir, datadir.Layers)}
 	if err := layers.Take(folder.Layers()); err != nil {
 		return fmt.Errorf("cannot store the backup's images: %w", err)
 	}
@@ -152,7 +152,7 @@ func beginRestore(f *datadir.Folder, record *datadir.Restored) error {
 	case f.Membership() != nil, earlier == nil && f.HasLog():
 		return fmt.Errorf("%s has the log of a cluster already: `orch cluster leave --force` deletes it", f.Dir)
 	case earlier != nil:
-		if err := f.ForgetLog(); err != nil {
+		if err := f.RemoveLog(); err != nil {
 			return err
 		}
 	}
