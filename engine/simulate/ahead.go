@@ -193,6 +193,10 @@ func note(v state.View, made map[string]*api.PlannedTask, d state.Delta) {
 	}
 	before, _ := d.Before.(*api.Task)
 	t := made[after.SlotId]
+	r := v.Rollout(v.Service(after.ServiceId).GetRolloutId())
+	if r.GetPhase() == api.PhaseRollback && after.Version != r.ToVersion && t.GetReason() != "" {
+		return // the node of the old version would hide why the new one has none
+	}
 	if before == nil {
 		t = &api.PlannedTask{Slot: after.SlotId}
 		for _, old := range v.TasksIn(after.SlotId) {
