@@ -106,6 +106,17 @@ func TestFullDisks(t *testing.T) {
 	c.wantHolders(c.commit(l), "a", "b")
 }
 
+func TestAResumedPushNeedsRoomOnlyForItsRest(t *testing.T) {
+	c, l := newCluster(t), newLayer(1)
+	w, err := c.b.Files.Begin(l.id())
+	c.must(err)
+	c.must(w.Append(layerchunk.Encode(nil, l[:layerchunk.Size])))
+	w.Close()
+	c.b.room.Store(l.estimate()[0].Stored - 1)
+	c.c.room.Store(0)
+	c.wantMissing(l, l.id())
+}
+
 func TestWrongContentIsRefused(t *testing.T) {
 	c, l := newCluster(t), newLayer(1)
 	err := layerchunk.Push(c.upload(c.a), l.id(), bytes.NewReader(l[:9]), func(_, _ int64) {})

@@ -111,7 +111,7 @@ func (s *Service) check(ctx context.Context, e Engine, ids []string) report {
 func (s *Service) CheckLayers(
 	_ context.Context, r *connect.Request[api.CheckLayersRequest],
 ) (*connect.Response[api.CheckLayersResponse], error) {
-	room, err := s.Files.Room()
+	room, err := s.Files.Spare()
 	if err != nil {
 		return nil, s.coded(err)
 	}

@@ -3,9 +3,14 @@ package layerfile
 import (
 	"errors"
 	"io/fs"
+	"math"
+	"os"
 	"path/filepath"
+	"strings"
+	"time"
 
 	"orch/internal/diskspace"
+	"orch/internal/imagearchive"
 )
 
 // Layers leave a twentieth of a disk free, within these bounds. That is room for the log and its snapshots, and far
@@ -20,4 +25,43 @@ func DiskRoom(dir string) (uint64, error) {
 	}
 	reserve := min(max(d.Size/20, smallestReserve), largestReserve)
 	return d.Free - min(d.Free, reserve), err
+}
+
+// interrupted returns the partial files that nobody writes to, by diff id. It leaves out those that it can't read.
+func (s *Store) interrupted() map[string]fs.FileInfo {
+	all := map[string]fs.FileInfo{}
+	entries, _ := os.ReadDir(s.Dir)
+	for _, e := range entries {
+		id, isPartial := strings.CutSuffix(idPrefix+e.Name(), partial)
+		if !isPartial || imagearchive.CheckID(id) != nil || s.IsReceiving(id) {
+			continue
+		}
+		if info, err := e.Info(); err == nil {
+			all[id] = info
+		}
+	}
+	return all
+}
+
+// Spare returns how many bytes a push can count on. That includes interrupted uploads, which it resumes or displaces.
+func (s *Store) Spare() (uint64, error) {
+	room, err := s.Room()
+	for _, info := range s.interrupted() {
+		room += min(uint64(info.Size()), math.MaxUint64-room)
+	}
+	return room, err
+}
+
+// makeRoom reports whether some bytes fit, after removing the interrupted uploads if they don't.
+func (s *Store) makeRoom(need uint64) (bool, error) {
+	if room, err := s.Room(); err != nil || room >= need {
+		return err == nil, err
+	}
+	for id, info := range s.interrupted() {
+		if err := s.remove(id, filepath.Join(s.Dir, info.Name()), info.ModTime().Add(time.Nanosecond)); err != nil {
+			return false, err
+		}
+	}
+	room, err := s.Room()
+	return room >= need, err
 }

@@ -253,6 +253,20 @@ func TestAFullDiskKeepsNothing(t *testing.T) {
 	wantFiles(t, s)
 }
 
+func TestInterruptedUploadsGiveUpTheirRoom(t *testing.T) {
+	s, left, active, next := newStore(t), newLayer(1, 2*chunk), newLayer(2, 2*chunk), newLayer(3, 9)
+	begin(t, s, left.id, left.frames[0]).Close()
+	defer begin(t, s, active.id, active.frames[0]).Close()
+	s.Room = func() (uint64, error) {
+		if _, err := os.Stat(file(s, left, partial)); err == nil {
+			return 0, nil
+		}
+		return math.MaxUint64, nil
+	}
+	wantPut(t, s, next, 0)
+	wantFiles(t, s, file(s, active, partial), file(s, next, complete))
+}
+
 func TestSweep(t *testing.T) {
 	s, now := newStore(t), time.Now()
 	named, pushed, done, again := newLayer(1, 9), newLayer(2, 9), newLayer(3, 9), newLayer(4, 9)

@@ -153,9 +153,9 @@ func (w *Writer) Append(frame []byte) (err error) {
 	} else if len(u.plain) == 0 {
 		return fmt.Errorf("%w: a chunk of layer %s is empty", ErrInvalid, u.id)
 	}
-	if room, err := w.store.Room(); err != nil {
+	if fits, err := w.store.makeRoom(uint64(len(frame)) + 2*markSize); err != nil {
 		return err
-	} else if room < uint64(len(frame))+2*markSize {
+	} else if !fits {
 		return w.discard(ErrFull)
 	}
 	if err := u.write(frame); err != nil {
