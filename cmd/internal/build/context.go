@@ -52,6 +52,14 @@ func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 		fmt.Fprintf(j.Log, "Note: Docker's legacy builder doesn't read %s: install buildx, or use .dockerignore.\n",
 			filepath.Base(own))
 	}
+	for _, f := range j.inputs.folders {
+		for _, file := range j.inputs.ignoreFiles(f) {
+			if b.tool() == buildKit && filepath.Ext(file) == ".dockerignore" && leavesFolder(file) {
+				fmt.Fprintf(j.Log, "Warning: BuildKit doesn't follow the link %s, so the files that it lists may end "+
+					"up in the image: replace it with a copy.\n", file)
+			}
+		}
+	}
 	if b.tool() == podman && b.host != "" {
 		fmt.Fprintf(j.Log, "Note: Podman ignores --builder, so it doesn't build on %s.\n", b.host)
 	}

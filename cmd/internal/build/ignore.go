@@ -44,13 +44,27 @@ func (in *inputs) ignoreFile(t tool, f folder) string {
 		switch _, err := os.Stat(file); {
 		case errors.Is(err, fs.ErrNotExist):
 		case t == legacyBuilder && filepath.Base(file) != ".dockerignore":
-		case t == buildKit && filepath.Ext(file) != ".dockerignore":
+		case t == buildKit && (filepath.Ext(file) != ".dockerignore" || leavesFolder(file)):
 		case t == podman && f.name != "":
 		default:
 			return file
 		}
 	}
 	return ""
+}
+
+// leavesFolder reports whether a file is a link that is absolute or leads out of its folder. BuildKit only gets that
+// folder, so it finds no such file.
+func leavesFolder(file string) bool {
+	if _, err := os.Readlink(file); err != nil {
+		return false
+	}
+	root, err := os.OpenRoot(filepath.Dir(file))
+	if err == nil {
+		defer root.Close()
+		_, err = root.Stat(filepath.Base(file))
+	}
+	return err != nil
 }
 
 // fileToEdit returns the ignore file in which a new rule has an effect.

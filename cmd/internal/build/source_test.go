@@ -187,6 +187,17 @@ func TestEachToolHasItsIgnoreFile(t *testing.T) {
 	}
 }
 
+// BuildKit resolves a link inside the folder that it was sent (moby/moby#42108).
+func TestALinkedIgnoreFile(t *testing.T) {
+	for target, isRead := range map[string]bool{"rules": true, "../rules": false} {
+		files := tree{"app/Dockerfile": "", "app/.dockerignore": "-> " + target, "app/rules": "a", "rules": "a"}
+		dir, b := files.write(t, t.TempDir()), &api.BuildSpec{Context: "app"}
+		before := scan(t, dir, b).views[buildKit].source
+		after := scan(t, tree{"app/a": ""}.write(t, dir), b)
+		require.Equal(t, isRead, slices.Contains(after.sources(), before), target)
+	}
+}
+
 func TestNamedContextOfAPackageStaysInside(t *testing.T) {
 	dir := tree{"private/key": "", "pkg/Dockerfile": "", "pkg/link": "-> ../private"}.write(t, t.TempDir())
 	_, err := locate(dir, &api.BuildSpec{Context: "pkg", Within: "pkg", Contexts: map[string]string{"a": "pkg/link"}})
