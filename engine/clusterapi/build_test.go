@@ -228,3 +228,17 @@ func TestTheTestedImageIsOffered(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, tested.Id, r.Msg.Builds[0].Offered[0].Id)
 }
+
+// An image that was taken on request, as for a plan that was then discarded, isn't found until a release names it.
+func TestAnImageThatWasOnlyTaken(t *testing.T) {
+	s := newShop(t)
+	image := s.push("preview", "1", amd64, "src")
+	row := proto.CloneOf(s.View().Image("preview", image.Id))
+	row.Stack, row.TakenFrom, row.Pushers = "s", "preview", []*api.ImagePusher{{Stacks: []string{"preview"}}}
+	_, err := s.world.Propose(&api.Command{Kind: &api.Command_PutImage{PutImage: row}})
+	require.NoError(t, err)
+	require.Empty(t, s.find("src").Images)
+	require.Contains(t, strings.Join(s.run(image).Warnings, " "), "no release of stack preview has succeeded with it")
+	require.Len(t, s.find("src").Images, 1)
+	require.Empty(t, s.run(image).Warnings)
+}

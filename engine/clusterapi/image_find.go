@@ -36,8 +36,9 @@ func (s *Server) FindImages(
 		case v.Stack(from) == nil && len(v.ImagesOf(from)) == 0:
 			return nil, notFound(v, "stack", from)
 		}
-		if err := access.MayChange(v, ca.From(ctx), from); err != nil {
-			return nil, err
+		if access.MayChange(v, ca.From(ctx), from) != nil {
+			return nil, connect.NewError(connect.CodePermissionDenied, fmt.Errorf("you may not deploy stack %q, so "+
+				"you can't take its images: have someone who may deploy both stacks save a plan for you", from))
 		}
 	}
 	builds, err := s.drafts().FindImages(ctx, r.Msg)

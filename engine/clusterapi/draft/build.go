@@ -95,12 +95,16 @@ func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.Platf
 		case image.Id == unbuilt && d.onlyPlan:
 			out.Unbuilt = append(out.Unbuilt, image.Platform)
 		case row == nil:
-			return nil, refusal(Blocked, fmt.Errorf("stack %q has no image %s for %s: `orch run` builds and pushes it",
-				d.Release.Stack, image.Id, out.Name))
+			return nil, refusal(Blocked, fmt.Errorf("stack %q has no image %s for %s: deploy the playbook, or save a "+
+				"new plan of it, to build and push it", d.Release.Stack, image.Id, out.Name))
 		case row.Platform != image.Platform:
 			return nil, invalid("image %s of %s is for %s, not for %q",
 				image.Id, out.Name, row.Platform, image.Platform)
 		default:
+			if isUntested(v, row) {
+				d.Warnings = append(d.Warnings, fmt.Sprintf("The image of %s for %s is untested: no release of stack "+
+					"%s has succeeded with it.", out.Name, row.Platform, row.TakenFrom))
+			}
 			row = proto.CloneOf(row)
 			row.Config = nil
 			out.Images = append(out.Images, row)

@@ -22,13 +22,14 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 		b.awaitFirstReport(ctx)
 	}
 	v := b.View()
-	rows, running := v.ImagesOf(stack), runningImages(v, stack)
+	running := runningImages(v, stack)
 	var all []*api.FoundImages
 	for _, build := range builds {
 		platforms, err := platformsOf(build, v.Nodes())
 		if err != nil {
 			return nil, err
 		}
+		rows := ownImages(v, stack, build.Spec)
 		found := &api.FoundImages{
 			Key: build.Key, Platforms: platforms, Images: bySource(rows, req.Sources[build.Key], running[build.Key]),
 		}

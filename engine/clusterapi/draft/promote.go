@@ -70,3 +70,26 @@ func doubt(row *api.Image, stack string, build *api.BuildSpec) string {
 	}
 	return ""
 }
+
+// ownImages returns the rows that a stack may use for a build unasked. One that it could only take on request counts
+// once a release names it: the request may have been for a plan that was discarded.
+func ownImages(v state.View, stack string, build *api.BuildSpec) []*api.Image {
+	return slices.DeleteFunc(v.ImagesOf(stack), func(row *api.Image) bool {
+		return row.TakenFrom != "" && doubt(row, stack, build) != "" && !v.NamedImages(stack)[row.Id]
+	})
+}
+
+// isUntested reports whether an image is new to its stack, and has never been part of a successful release of the stack
+// that it was taken from.
+func isUntested(v state.View, row *api.Image) bool {
+	if v.Image(row.TakenFrom, row.Id) == nil || v.NamedImages(row.Stack)[row.Id] {
+		return false
+	}
+	tested := state.ImageSet{}
+	for _, r := range v.Releases(row.TakenFrom) {
+		if r.Outcome == api.OutcomeSucceeded {
+			tested.Add(r.GetSpec().GetServices()...)
+		}
+	}
+	return !tested[row.Id]
+}
