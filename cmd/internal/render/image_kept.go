@@ -53,8 +53,8 @@ func keeper(l *api.ListedImage) string {
 func PrintLostRollbacks(out io.Writer, removed []*api.ListedImage) {
 	releases := map[string][]uint64{}
 	for _, l := range removed {
-		for _, n := range l.Releases {
-			releases[l.Image.Stack] = append(releases[l.Image.Stack], n)
+		if len(l.Releases) > 0 {
+			releases[l.Image.Stack] = append(releases[l.Image.Stack], l.Releases...)
 		}
 	}
 	for _, stack := range slices.Sorted(maps.Keys(releases)) {
