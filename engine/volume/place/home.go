@@ -67,10 +67,13 @@ func (l *Ledger) Home(svc *api.Service, t *api.Task) *Home {
 }
 
 // releaseOf returns the release that says what a version of a service shares. During a rollout, new slots may still get
-// the previous version.
+// the previous version, or already that of a rollback which waits for its turn.
 func (l *Ledger) releaseOf(svc *api.Service, version string) uint64 {
 	if version != svc.Version && version == svc.StableVersion && l.view.Release(svc.Stack, svc.StableRelease) != nil {
 		return svc.StableRelease
+	}
+	if r := l.view.Rollout(svc.RolloutId); version != svc.Version && r.GetPlain() && version == r.ToVersion {
+		return max(r.Release, svc.Release)
 	}
 	return svc.Release
 }
@@ -101,7 +104,7 @@ func (l *Ledger) find(h *Home, version string, surge bool) {
 			(l.isShared(h, n.Name) || l.isStillShared(h, n) || undeclared && len(h.groups.mounters[n.Name]) > 0)
 	}
 	// A task of the previous version joins the group that its slot is about to have, or its data would stay apart.
-	grouping := l.groupsOf(h.svc.Stack, h.svc.Release)
+	grouping := l.groupsOf(h.svc.Stack, max(h.svc.Release, l.releaseOf(h.svc, version)))
 	if h.Group = grouping.Of(h.svc.Name, h.key); h.Group == nil {
 		grouping, h.Group = h.groups, h.groups.Of(h.svc.Name, h.key)
 	}
