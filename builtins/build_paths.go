@@ -98,7 +98,7 @@ func fromRoot(file, written string) string {
 	return path.Join(path.Dir(file), written)
 }
 
-// locateNamed sets the named contexts of a located build. spec.CheckBuild keeps those of a package in its folder.
+// locateNamed sets the named contexts of a located build. spec.CheckBuild confines a package to its folder.
 func (c *call) locateNamed(b *api.BuildSpec, from, namedFrom string) {
 	named := c.dict("contexts")
 	if len(named) == 0 || c.bad {
@@ -123,7 +123,7 @@ func (c *call) locateNamed(b *api.BuildSpec, from, namedFrom string) {
 	}
 }
 
-// locateSSHAndCaches sets the arguments whose paths are like those of secrets. Packages may have none.
+// locateSSHAndCaches resolves the paths of SSH keys and caches like secret files. Packages may have none.
 func (c *call) locateSSHAndCaches(b *api.BuildSpec, from string) {
 	locate := func(file string) string { return c.secretFile(from, file) }
 	for _, ssh := range c.strings("ssh") {

@@ -21,7 +21,7 @@ func WithoutCaches(b *api.BuildSpec) *api.BuildSpec {
 	return b
 }
 
-// addCaches adds the caches of a declaration to those of the build. It leaves the stack as it is.
+// addCaches adds a declaration's caches to the build. It leaves the stack as it is.
 func (b *Build) addCaches(from *api.BuildSpec) {
 	union := func(all, more []string) []string {
 		for _, cache := range more {

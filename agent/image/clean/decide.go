@@ -36,7 +36,7 @@ type Image struct {
 	Names        []string    // its tags and digests, as Name returns them
 	Size         uint64      // bytes
 	HasContainer bool        // that must stay, because it runs or is someone else's
-	Stopped      []Container // those of this cluster's tasks that don't run
+	Stopped      []Container // this cluster's stopped containers
 }
 
 // Container is the container of a task or of a sidecar's run.

@@ -59,7 +59,7 @@ func (a *alias) path() string { return filepath.Join(a.work, a.Name) }
 // updates the files that it needs, on one builder.
 func (a *alias) admit(entries []entry) bool {
 	for _, e := range entries {
-		// The mode counts as content, because BuildKit also misses a change to that of a folder.
+		// The mode counts as content, because BuildKit also misses a change to a folder's mode.
 		key, content := digest(e.file, fmt.Sprint(e.size, e.modified)), digest(e.content, e.mode.String())
 		if seen, ok := a.Seen[key]; ok && seen != content {
 			return false

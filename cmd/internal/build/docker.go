@@ -88,7 +88,7 @@ func (d docker) imageID(ctx context.Context, name string) (string, error) {
 	return id, imagearchive.CheckID(id)
 }
 
-// inspect describes those of some images that Docker has.
+// inspect describes the named images, and skips any that Docker lacks.
 func (d docker) inspect(ctx context.Context, names ...string) (images []*localImage, err error) {
 	text, err := d.output(ctx, append([]string{"image", "inspect", "--"}, names...)...)
 	if text == "" {

@@ -43,7 +43,7 @@ func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundI
 	return all, nil
 }
 
-// merge adds those of the found images that the job's files would give. For each platform, the latest push wins.
+// merge adds the found images that the job's files would give. For each platform, the latest push wins.
 func (j *job) merge(ctx context.Context, images, found []*api.Image) []*api.Image {
 	for _, image := range found {
 		switch other := withPlatform(images, image.Platform); {

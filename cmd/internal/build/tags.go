@@ -40,7 +40,7 @@ func (d docker) expireTags(ctx context.Context, except string, before time.Time)
 			return err
 		}
 		if expired := expiredTags(some, images, before); len(expired) > 0 {
-			_, _ = d.output(ctx, append([]string{"image", "rm"}, expired...)...) // it refuses those of containers
+			_, _ = d.output(ctx, append([]string{"image", "rm"}, expired...)...) // it keeps images that are in use
 		}
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"orch/internal/wake"
 )
 
 const (
@@ -27,12 +29,7 @@ func watch(ctx context.Context, what string, limit time.Duration, probe, run fun
 	defer cancel(nil)
 	defer time.AfterFunc(limit, func() { cancel(fmt.Errorf("it took more than %g hours", limit.Hours())) }).Stop()
 	probing.Go(func() {
-		for failures := 0; ; {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(probeInterval):
-			}
+		for failures := 0; wake.Sleep(ctx, probeInterval); {
 			if err := probe(ctx); err == nil {
 				failures = 0
 			} else if failures++; failures == probeAttempts {

@@ -9,7 +9,7 @@ import (
 const (
 	defaultTimeout = 15 * time.Second // until the server's host key, unless ConnectTimeout is set
 	defaultAlive   = 30 * time.Second // between keepalives, unless ServerAliveInterval is set
-	// loginTimeout leaves time for prompts, including those of an ssh-agent. By default, sshd allows only 2 minutes.
+	// loginTimeout leaves time for prompts, also from an ssh-agent. By default, sshd allows only 2 minutes.
 	loginTimeout = 10 * time.Minute
 	// scriptTimeout is how long a script may neither read nor print. Installing packages is the longest silence.
 	scriptTimeout = 30 * time.Minute
