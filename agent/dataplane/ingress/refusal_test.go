@@ -78,11 +78,13 @@ func TestErrorPagesAndMaintenance(t *testing.T) {
 		{&api.Rule{Maintenance: here, Users: []string{""}}, "/", "401|"},
 		{&api.Rule{Maintenance: here, Allow: []string{"10.0.0.0/8"}}, "/", "403|"},
 	}
+	for i, c := range cases { // a rule must not change once it is published
+		c.rule.Host, c.rule.Path = fmt.Sprintf("h%d.site.test", i), "/"
+	}
 	roots := certify(t, p, "*.site.test")
 	for _, target := range []*api.Target{modern, old} {
 		var routes []*api.Route
-		for i, c := range cases {
-			c.rule.Host, c.rule.Path = fmt.Sprintf("h%d.site.test", i), "/"
+		for _, c := range cases {
 			routes = append(routes, ruled(at, "https", c.rule, target))
 		}
 		dialable(t, p, routes[0])
