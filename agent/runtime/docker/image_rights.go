@@ -18,6 +18,7 @@ func isRestricted(t *task.Task) bool {
 
 // isBuiltName reports whether a name is one that orch gives to built images, on a node or where it builds them.
 func isBuiltName(name string) bool {
+	name = clean.Name(name) // Docker's classic store ignores a leading "docker.io/"
 	return strings.HasPrefix(name, image.Repository) || strings.HasPrefix(name, "localhost/orch/build")
 }
 

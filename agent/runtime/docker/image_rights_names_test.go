@@ -13,6 +13,7 @@ func TestMayRun(t *testing.T) {
 	}{
 		{"abcdef", "", false}, {"abcdef", "redis:8", true}, {"abcdef", "localhost/orch/build:x", false},
 		{"orch/image:ab", stored, false}, {"docker.io/library/redis", stored + " redis:latest", true},
+		{"docker.io/" + stored, stored, false}, {"index.docker.io/" + stored, stored, false},
 	} {
 		if got := mayRun(c.ref, strings.Fields(c.names), nil); got != c.may {
 			t.Errorf("%+v: got %t", c, got)

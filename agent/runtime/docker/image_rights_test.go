@@ -38,6 +38,9 @@ func (n *storedNode) keepsTeamsApart(base []byte) {
 			require.NoError(t, n.rt.Prepare(ctx, named(name, rights), nil))
 		}
 	}
+	// Docker's classic store finds the image by this name, and the containerd store doesn't.
+	err = n.rt.Prepare(ctx, named("docker.io/"+tag, &api.ImageRights{}), nil)
+	require.Regexp(t, "may not run|never pulled", err)
 	require.Equal(t, "theirs", output(t, n.rt, named(tag, &api.ImageRights{Ids: []string{row.Id}})))
 	require.ErrorContains(t, n.rt.Prepare(ctx, named(image.Tag("0"), &api.ImageRights{}), nil), "never pulled")
 
