@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,11 +28,20 @@ const (
 	phaseExtracting
 )
 
-// phases has the statuses of layers (github.com/moby/moby, distribution/xfer/download.go, distribution/pull_v2.go and
-// daemon/containerd/progress.go).
-var phases = map[string]phase{
-	"Pulling fs layer": phaseQueued, "Waiting": phaseQueued, "Downloading": phaseDownloading,
-	"Verifying Checksum": phaseDownloaded, "Download complete": phaseDownloaded, "Extracting": phaseExtracting,
+// phase returns what the layer of a message waits for. The statuses are from github.com/moby/moby:
+// distribution/xfer/download.go, distribution/pull_v2.go and daemon/containerd/progress.go.
+func (m pullMessage) phase() phase {
+	switch s := m.Status; {
+	case s == "Pulling fs layer", s == "Waiting":
+		return phaseQueued
+	case s == "Downloading", strings.HasPrefix(s, "Retrying"): // nothing follows that until the next byte arrives
+		return phaseDownloading
+	case s == "Verifying Checksum", s == "Download complete":
+		return phaseDownloaded
+	case s == "Extracting":
+		return phaseExtracting
+	}
+	return phaseNone
 }
 
 // pulls cancels the pulls of a node that have stalled. Its zero value works.
@@ -79,14 +89,14 @@ func (s *pulls) watch(ctx context.Context, pull func(ctx context.Context, note f
 
 // note records a message. Only a change is progress, as the containerd store repeats itself ten times a second.
 func (s *pulls) note(p *watchedPull, m pullMessage) {
-	if phases[m.Status] == phaseExtracting && m.ProgressDetail.Total == 0 {
+	if m.phase() == phaseExtracting && m.ProgressDetail.Total == 0 {
 		m.ProgressDetail.Current = 0 // the containerd store counts seconds here
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p.latest[m.ID] != m {
 		p.latest[m.ID], p.movedAt = m, time.Now()
-		if phases[m.Status] == phaseDownloading {
+		if m.phase() == phaseDownloading {
 			s.movedAt = p.movedAt
 		}
 	}
@@ -98,7 +108,7 @@ func (s *pulls) check(p *watchedPull, timeout time.Duration) {
 	defer s.mu.Unlock()
 	at, idle := phaseNone, time.Since(p.movedAt)
 	for _, m := range p.latest {
-		at = max(at, phases[m.Status])
+		at = max(at, m.phase())
 	}
 	switch at {
 	case phaseDownloaded, phaseExtracting:
@@ -117,7 +127,7 @@ func (s *pulls) check(p *watchedPull, timeout time.Duration) {
 	// Pulls share the download of a common layer, and Docker only drops it once all of them have left.
 	for other := range s.running {
 		for id, m := range p.latest {
-			if at != phaseNone && phases[m.Status] == at && phases[other.latest[id].Status] >= phaseQueued {
+			if at != phaseNone && m.phase() == at && other.latest[id].phase() >= phaseQueued {
 				other.cancel(cause)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // A script has a pull's messages as LAYER:STATUS, one for each minute. "+" adds a byte, and "!" marks a pull that must
-// be canceled. The sources are those of phases.
+// be canceled. The statuses are Docker's; see pullMessage.phase.
 func TestStalls(t *testing.T) {
 	quiet, slow := strings.Repeat(",", 10), strings.Repeat("a:Downloading+,", 20)+"a:Pull complete"
 	for name, scripts := range map[string][]string{
@@ -21,6 +21,7 @@ func TestStalls(t *testing.T) {
 		"no first byte":            {"!a:Pulling fs layer" + quiet},
 		"no configuration":         {"!a:Pull complete" + quiet},
 		"silence":                  {"!a:Download complete,b:Downloading+" + quiet, slow},
+		"silence after a retry":    {"!a:Download complete,b:Downloading+,b:Retrying in 1 second" + quiet},
 		"containerd repeats":       {"!" + strings.Repeat("a:Downloading,", 10)},
 		"long extraction":          {"b:Pulling fs layer,a:Extracting" + quiet, "c:Download complete" + quiet},
 		"endless extraction":       {"!" + strings.Repeat("a:Extracting+,", 70)},
