@@ -3,6 +3,7 @@ package build
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 
 	"connectrpc.com/connect"
@@ -11,6 +12,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/push"
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/internal/imagearchive"
 )
 
@@ -52,6 +54,12 @@ func (c Cluster) Find(ctx context.Context, sources map[string]string) (map[strin
 	found := map[string]*api.FoundImages{}
 	for _, b := range r.Msg.Builds {
 		found[b.Key] = b
+	}
+	for _, b := range spec.Builds(stack) {
+		if found[b.Key] == nil { // the engine doesn't know all fields that the key covers
+			return nil, fmt.Errorf("%s has arguments that need a newer orch on the cluster: `orch upgrade` installs it",
+				spec.BuildName(b.Spec))
+		}
 	}
 	return found, nil
 }

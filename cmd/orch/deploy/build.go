@@ -111,7 +111,7 @@ build fails, and with 2 if the playbook is invalid.`,
 			if err := cli.CheckOutput(output, "text", "json"); err != nil {
 				return err
 			}
-			r, err := in.Evaluate(cmd, args[0])
+			r, err := in.EvaluateFirst(cmd, args[0])
 			if err != nil {
 				return err
 			}
@@ -119,6 +119,10 @@ build fails, and with 2 if the playbook is invalid.`,
 			if err != nil {
 				return err
 			}
+			if r, err = evaluateFor(cmd, client, in, args[0], r, false); err != nil {
+				return err
+			}
+			r.Projects.PrintNotes(cmd)
 			results, err := flags.build(cmd, client, r.Spec, args[0], false)
 			if err != nil {
 				return err

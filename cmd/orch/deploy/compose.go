@@ -19,9 +19,32 @@ import (
 	"orch/playbooks/compose"
 )
 
-// forCluster returns the result of a playbook for the cluster that it is deployed to, and prints the notes about its
-// Compose projects. Only those depend on the cluster. client is nil if there is none yet. keep is --keep.
+// forCluster is evaluateFor for a deployment or its plan. It refuses the mounts whose variables are unset, and prints
+// the notes about Compose projects.
 func forCluster(
+	cmd *cobra.Command, client clients.Cluster, in *language.ParamFlags, path string, r *language.Evaluated,
+	keep bool,
+) (*language.Evaluated, error) {
+	r, err := evaluateFor(cmd, client, in, path, r, keep)
+	if err != nil {
+		return nil, err
+	}
+	stack, params := r.Spec, ""
+	if keep && len(r.Projects.Unset) > 0 {
+		if stack, params, err = evaluateKept(cmd.Context(), client, r.Result); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.Projects.RefuseUnset(cmd, stack, params); err != nil {
+		return nil, err
+	}
+	r.Projects.PrintNotes(cmd)
+	return r, nil
+}
+
+// evaluateFor returns the result of a playbook for the cluster that it is deployed to. Only its Compose projects depend
+// on the cluster. client is nil if there is none yet. keep is --keep.
+func evaluateFor(
 	cmd *cobra.Command, client clients.Cluster, in *language.ParamFlags, path string, r *language.Evaluated,
 	keep bool,
 ) (*language.Evaluated, error) {
@@ -50,20 +73,8 @@ func forCluster(
 		}
 	}
 	if t.DropChanged(next) {
-		if r, err = in.EvaluateFor(cmd, path, r, t); err != nil {
-			return nil, err
-		}
+		return in.EvaluateFor(cmd, path, r, t)
 	}
-	stack, params := r.Spec, ""
-	if keep && len(r.Projects.Unset) > 0 {
-		if stack, params, err = evaluateKept(cmd.Context(), client, r.Result); err != nil {
-			return nil, err
-		}
-	}
-	if err := r.Projects.RefuseUnset(cmd, stack, params); err != nil {
-		return nil, err
-	}
-	r.Projects.PrintNotes(cmd)
 	return r, nil
 }
 
