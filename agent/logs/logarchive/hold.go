@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// Hold makes the archive stand in for a runtime that is about to lose an ended task. It saves the whole log, and keeps
-// it until Forget, whatever the archive's size, the disk's reserve and the log's age.
+// Hold makes the archive stand in for a runtime that is about to lose an ended task. It saves the whole log unless it
+// has a part, and keeps it until Forget, whatever the archive's size, the disk's reserve and the log's age.
 func (a *Archive) Hold(ctx context.Context, t Task, from Source) error {
 	if _, ok := a.Expected(t.ID); !ok { // an older agent has run it
 		if err := a.Expect(t); err != nil {
