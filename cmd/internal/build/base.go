@@ -86,41 +86,55 @@ func (b base) source() string {
 	return b.prefix() + digest(string(content), strings.Join(b.RootFS.Layers, " "))
 }
 
+// isLocal reports whether the base is known to have been built here. If neither this nor isPulled holds, Docker can't
+// tell, as the containerd store gives all images a digest.
+func (b base) isLocal() bool {
+	return !slices.ContainsFunc(b.RepoDigests, func(d string) bool { return !strings.HasPrefix(d, "localhost/") })
+}
+
+func (b base) isPulled() bool {
+	return len(b.Identity.Pull) > 0 || !b.isLocal() && b.Metadata.LastTagTime.IsZero()
+}
+
 // outdates reports whether the base was rebuilt, so that an image has to be built again. A pulled base never does: two
 // machines that have pulled on different days would replace each other's image at each deployment.
 func (b base) outdates(image *api.Image) bool {
-	recorded, pushed, tagged := sourcesWith(b.prefix(), image), image.PushedAt.AsTime(), b.Metadata.LastTagTime
-	isLocal := !slices.ContainsFunc(b.RepoDigests, func(d string) bool { return !strings.HasPrefix(d, "localhost/") })
-	isPulled := len(b.Identity.Pull) > 0 || !isLocal && tagged.IsZero()
+	recorded, pushed := sourcesWith(b.prefix(), image), image.PushedAt.AsTime()
 	switch {
-	case isPulled || slices.Contains(recorded, b.source()):
+	case b.isPulled() || slices.Contains(recorded, b.source()):
+		return false
+	case isFormer(image) && !b.isLocal(): // see warnOfFormer
 		return false
 	case len(recorded) == 0: // 0.1.0 built it, or the builder fetched the base itself
 		return b.createdAt().After(pushed)
 	}
-	return isLocal || tagged.After(pushed) // the containerd store gives all images a digest
+	return b.isLocal() || b.Metadata.LastTagTime.After(pushed)
 }
 
 // dropOutdated removes the images whose base was rebuilt, for the platforms that are needed.
 func (j *job) dropOutdated(ctx context.Context, found *api.FoundImages) {
-	var names []string
+	var changed string // the name of a base
+	var dropped *api.Image
 	isOutdated := func(image *api.Image) bool {
 		if !slices.Contains(found.Platforms, image.Platform) {
 			return false
 		}
 		for _, b := range j.bases(ctx, image.Platform) {
 			if b.outdates(image) {
-				names = append(names, b.name)
+				changed, dropped = b.name, image
 				return true
 			}
 		}
 		return false
 	}
-	found.Images = slices.DeleteFunc(found.Images, isOutdated)
-	if len(names) > 0 {
-		fmt.Fprintf(j.Log, "The base image %s of %s has changed.\n", names[0], j.name)
+	if found.Images = slices.DeleteFunc(found.Images, isOutdated); dropped != nil {
+		fmt.Fprintf(j.Log, "The base image %s of %s has changed.\n", changed, j.name)
 	}
-	if j.From == "" {
+	if dropped = nil; j.From == "" {
 		found.Offered = slices.DeleteFunc(found.Offered, isOutdated)
+	}
+	if dropped != nil {
+		found.Withheld = fmt.Sprintf("Stack %s has an image of the same source as %s, but your Docker has another "+
+			"base image %s; --images-from %[1]s takes it anyway.", dropped.Stack, j.name, changed)
 	}
 }

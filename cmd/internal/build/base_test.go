@@ -58,9 +58,29 @@ func TestOutdates(t *testing.T) {
 	} {
 		image := &api.Image{PushedAt: timestamppb.New(in2020)}
 		require.Equal(t, c.unrecorded, base{"a", c.local}.outdates(image), name)
-		image.Sources = []string{base{"a", described(t)}.source()}
+		image.Sources = []string{sourcePrefix, base{"a", described(t)}.source()}
 		require.Equal(t, c.recorded, base{"a", c.local}.outdates(image), name)
 	}
+}
+
+// With the containerd store before Docker 29.2, a pull looks like a build.
+func TestANewerBaseOfUnknownOrigin(t *testing.T) {
+	var log strings.Builder
+	j := &job{Options: Options{Log: &log}, baseNames: []string{"a"}, inputs: &inputs{}}
+	j.local = localImages{"": {"a": described(t, `"RepoDigests": ["a@sha256:1"]`, createdLater, taggedLater)}}
+	former := &api.Image{Platform: native, PushedAt: timestamppb.New(in2020)}
+	offered := &api.Image{Stack: "test", Platform: native, PushedAt: former.PushedAt, Sources: []string{sourcePrefix}}
+
+	found := &api.FoundImages{Platforms: []string{native}, Images: []*api.Image{former}}
+	j.dropOutdated(t.Context(), found)
+	require.Len(t, found.Images, 1, "an upgrade plans no change")
+	j.warnOfFormer(t.Context(), found.Images)
+	require.Contains(t, log.String(), "orch deploy --rebuild")
+
+	found = &api.FoundImages{Platforms: []string{native}, Offered: []*api.Image{offered}}
+	j.dropOutdated(t.Context(), found)
+	require.Empty(t, found.Offered)
+	require.Contains(t, found.Withheld, "--images-from test")
 }
 
 func TestExpiredTags(t *testing.T) {

@@ -153,6 +153,7 @@ func (j *job) run(ctx context.Context, found *api.FoundImages) (Result, error) {
 	case len(missing) > 0 && j.inputs != nil:
 		j.advise()
 	}
+	j.warnOfFormer(ctx, r.Images)
 	if j.DryRun {
 		r.Unbuilt = missing
 		return r, nil
@@ -177,8 +178,11 @@ func (j *job) produce(ctx context.Context, platform string) (*api.Image, error) 
 		if j.imagesFor(platform) == nil {
 			fmt.Fprintf(j.Log, "Running %s for %s.\n", j.name, platform)
 			j.closeArchive()
-			var err error
-			if j.archive, err = runCommand(ctx, j.Spec.Command, j.Dir, platform, j.Log); err != nil {
+			err := watch(ctx, j.Spec.Command[0], buildTimeout, nil, func(ctx context.Context) (err error) {
+				j.archive, err = runCommand(ctx, j.Spec.Command, j.Dir, platform, j.Log)
+				return err
+			})
+			if err != nil {
 				return nil, err
 			}
 		}

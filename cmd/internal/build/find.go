@@ -28,8 +28,8 @@ func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundI
 		for _, j := range jobs {
 			f, earlier := cmp.Or(found[j.Key], &api.FoundImages{}), all[j.Key]
 			count := len(f.Images)
-			f.Images = j.merge(ctx, earlier.GetImages(), f.Images)
-			f.Offered = j.merge(ctx, earlier.GetOffered(), f.Offered)
+			f.Images = j.merge(earlier.GetImages(), f.Images)
+			f.Offered = j.merge(earlier.GetOffered(), f.Offered)
 			f.Withheld, all[j.Key] = cmp.Or(f.Withheld, earlier.GetWithheld()), f
 			// With one view, all of its images have the former source too, so the store has chosen among them.
 			_, missing := decide(j.Spec, f, false)
@@ -43,13 +43,16 @@ func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundI
 	return all, nil
 }
 
-// merge adds the found images that the job's files would give. For each platform, the latest push wins.
-func (j *job) merge(ctx context.Context, images, found []*api.Image) []*api.Image {
+// merge adds the found images that the job's files would give. For each platform, the latest push wins, unless the
+// store has chosen between the two: it knows which one runs, and which one was tested.
+func (j *job) merge(images, found []*api.Image) []*api.Image {
+	isOfFirstRound := func(image *api.Image) bool { return slices.Contains(image.Sources, j.stamp.former) }
 	for _, image := range found {
 		switch other := withPlatform(images, image.Platform); {
-		case j.inputs != nil && !j.hasSourceOf(ctx, image):
+		case j.inputs != nil && !j.hasSourceOf(image):
 		case other == nil:
 			images = append(images, image)
+		case isOfFirstRound(image) && isOfFirstRound(other):
 		case image.PushedAt.AsTime().After(other.PushedAt.AsTime()):
 			images[slices.Index(images, other)] = image
 		}
@@ -58,13 +61,9 @@ func (j *job) merge(ctx context.Context, images, found []*api.Image) []*api.Imag
 }
 
 // hasSourceOf checks an image that may only have been found by its former source.
-func (j *job) hasSourceOf(ctx context.Context, image *api.Image) bool {
-	if isFormer(image) {
-		return !j.suspectsChmod(ctx, image)
-	}
-	return slices.ContainsFunc(append(j.stamp.sources(), j.stamp.ofAnyTool()), func(source string) bool {
-		return slices.Contains(image.Sources, source)
-	})
+func (j *job) hasSourceOf(image *api.Image) bool {
+	has := func(source string) bool { return slices.Contains(image.Sources, source) }
+	return isFormer(image) || slices.ContainsFunc(append(j.stamp.sources(), j.stamp.ofAnyTool()), has)
 }
 
 // sourcesWith returns the sources of an image that have a prefix.

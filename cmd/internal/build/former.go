@@ -6,8 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -82,14 +80,28 @@ func (j *job) adopt(ctx context.Context, images []*api.Image) {
 	}
 }
 
-// suspectsChmod reports whether permissions may have changed since 0.1.0 pushed an image. It only says so where Docker
-// still has the image, so that its cache gives the same one if they haven't.
-func (j *job) suspectsChmod(ctx context.Context, image *api.Image) bool {
-	return hasNewAttributes(j.stamp.views[buildKit].entries, image.PushedAt.AsTime()) &&
-		slices.ContainsFunc(sourcesWith(dockerSource(""), image), func(source string) bool {
-			id := strings.TrimPrefix(source, dockerSource(""))
-			return j.local.inspect(ctx, j.docker(image.Platform), id) != nil
-		})
+// warnOfFormer says if an image of 0.1.0 may be outdated. The signs have harmless causes too, such as a new hard link
+// or a pull, and an upgrade must not replace the tasks of an unchanged source. So the user decides.
+func (j *job) warnOfFormer(ctx context.Context, images []*api.Image) {
+	for _, image := range images {
+		if j.inputs == nil || !isFormer(image) {
+			continue
+		}
+		doubt := ""
+		if hasNewAttributes(j.stamp.views[buildKit].entries, image.PushedAt.AsTime()) {
+			doubt = "changed the permissions of its files"
+		}
+		for _, b := range j.bases(ctx, image.Platform) {
+			if !b.isPulled() && b.createdAt().After(image.PushedAt.AsTime()) {
+				doubt = "rebuilt its base image " + b.name
+			}
+		}
+		if doubt != "" {
+			fmt.Fprintf(j.Log, "Note: %s keeps its image from before the upgrade. If you have %s since it was built, "+
+				"run `orch deploy --rebuild`.\n", j.name, doubt)
+			return
+		}
+	}
 }
 
 // hasNewAttributes reports whether a working copy existed at a time, and one of its files has since changed without

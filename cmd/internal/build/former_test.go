@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 )
@@ -31,6 +32,7 @@ func TestFormerImageNeedsNoDocker(t *testing.T) {
 
 func TestChmodBeforeTheFirstDeploymentAfterAnUpgrade(t *testing.T) {
 	needDocker(t)
+	const note = "orch deploy --rebuild"
 	p := newProject(t, tree{"Dockerfile": scratch + "COPY conf /\n", "conf": "x"}, native)
 	conf := filepath.Join(p.dir, "conf")
 	require.NoError(t, os.Chmod(conf, 0o600))
@@ -43,9 +45,29 @@ func TestChmodBeforeTheFirstDeploymentAfterAnUpgrade(t *testing.T) {
 	results, err := Run(t.Context(), &p.memory, p.stack, Options{Dir: copied, DryRun: true, Log: p})
 	require.NoError(t, err)
 	require.Empty(t, results[0].Unbuilt)
+	require.NotContains(t, p.log.String(), note)
 
+	// A hard link changes the same time as chmod does, so neither may replace the image.
+	require.NoError(t, os.Link(conf, filepath.Join(copied, "link")))
+	require.Empty(t, p.run(here, Options{DryRun: true}).Unbuilt)
 	require.NoError(t, os.Chmod(conf, 0o644))
+	require.Empty(t, p.run(here, Options{}).Built)
+	require.Contains(t, p.log.String(), note)
+	p.run(here, Options{Rebuild: true})
 	require.Equal(t, "444 x", p.deployed(here)["conf"])
+	require.NotContains(t, p.log.String(), note)
+}
+
+// The store prefers the image that runs, which a later `orch build --rebuild` with another tool must not override.
+func TestTheStoresChoiceStands(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	p := newProject(t, tree{"Dockerfile": "FROM scratch", "x": "", ".containerignore": "x"}, native)
+	st := scan(t, p.dir, here)
+	p.images = []*api.Image{
+		{Id: "running", Platform: native, Sources: st.withFormer(st.ofAnyTool()), PushedAt: timestamppb.New(in2020)},
+		{Id: "rebuilt", Platform: native, Sources: st.withFormer(st.views[podman].source), PushedAt: timestamppb.Now()},
+	}
+	require.Equal(t, "running", p.run(here, Options{DryRun: true}).Images[0].Id)
 }
 
 func TestRebuildRepairsAWrongImage(t *testing.T) {

@@ -22,6 +22,7 @@ const (
 )
 
 // watch calls run, and cancels it after a limit, or once probe keeps failing. what names it in those errors.
+// probe may be nil.
 func watch(ctx context.Context, what string, limit time.Duration, probe, run func(context.Context) error) error {
 	var probing sync.WaitGroup
 	defer probing.Wait()
@@ -29,7 +30,7 @@ func watch(ctx context.Context, what string, limit time.Duration, probe, run fun
 	defer cancel(nil)
 	defer time.AfterFunc(limit, func() { cancel(fmt.Errorf("it took more than %g hours", limit.Hours())) }).Stop()
 	probing.Go(func() {
-		for failures := 0; wake.Sleep(ctx, probeInterval); {
+		for failures := 0; probe != nil && wake.Sleep(ctx, probeInterval); {
 			if err := probe(ctx); err == nil {
 				failures = 0
 			} else if failures++; failures == probeAttempts {
