@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -63,7 +65,25 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 			addObjects(s, svc.Spec, newest.Spec)
 		}
 	}
+	dropOrphanedBackups(s)
 	return s
+}
+
+// dropOrphanedBackups leaves out the backups of volumes whose writers have all gone on to a release without them. They
+// would make the spec invalid, and so prevent scaling and restarts. What has been backed up stays.
+func dropOrphanedBackups(s *api.StackSpec) {
+	for _, vol := range s.Volumes {
+		writes := func(m *api.Mount) bool { return m.Source == vol.Name && !m.ReadOnly }
+		needsBackup := func(svc *api.ServiceSpec) bool {
+			return svc.Name == vol.Backup.Service && spec.Mounts(svc.Task, vol.Name) ||
+				slices.ContainsFunc(svc.Task.GetMounts(), writes)
+		}
+		if vol.Backup != nil && !slices.ContainsFunc(spec.Programs(s).Services, needsBackup) {
+			plain := proto.CloneOf(vol)
+			plain.Backup = nil
+			s.Volumes = with(s.Volumes, []*api.VolumeSpec{plain}, vol.Name)
+		}
+	}
 }
 
 // addObjects puts into s what a service uses of the spec of another release, replacing objects of the same name.
