@@ -51,7 +51,7 @@ func (c *dataCheck) wayToMove(svc *api.ServiceSpec, row *api.Volume) string {
 	step := fmt.Sprintf("run `orch volume move %s %s%s`", row.Id, to, from)
 	if len(fit) > 0 && len(free) == 0 { // a move replaces no copy
 		i := slices.IndexFunc(copies, func(o *api.Volume) bool { return o.NodeId == fit[0].Id })
-		step = "merge the copies (" + place.MergeAdvice(copies[i]) + ")"
+		step = "keep one copy (" + place.MergeAdvice(copies[i]) + ")"
 	}
 	if tied := usersOutside(c.before, row, fit); len(tied) > 0 {
 		return "deploy constraints that let " + namesOf(tied) + " run on both nodes, then " + step

@@ -108,7 +108,11 @@ func TestCheckData(t *testing.T) {
 			refusal: `"x" needs it there, so keep the constraints, or give this service a volume with another name`},
 		"a constraint against one of two copies": {runs: runs(app("x c:shared @a", "y c:shared @b")),
 			next:    app("x c:shared @a", "y c:shared @a"),
-			refusal: "deploy constraints that let \"y\" run on both nodes, then merge the copies (to keep all files, "},
+			refusal: "deploy constraints that let \"y\" run on both nodes, then keep one copy (`orch volume ls` "},
+		"the way to merge two copies": {runs: runs(app("x c:shared @a", "y c:shared @b")),
+			next: app("x c:shared @a", "y c:shared @a"),
+			refusal: "unless it is a database: as root, unpack each copy into one folder with `orch volume export " +
+				"app/c --node NODE | tar -x -C FOLDER`, the one on a last so that its files win"},
 		"a wait that it runs with already": {runs: runs(app("db data @a"), app("pg data @b")),
 			next: app("pg data @b")},
 		"a constraint and a new volume": {runs: spread, next: app("db fresh @b")},
