@@ -34,6 +34,8 @@ var rewordings = []struct {
 	{"waiting", regexp.MustCompile(`waiting (for (an operator: orch|its turn in|its first good|the \w+ of volume)|` +
 		`until (job ("|task)|the move, |\S+ (is \w+:|has (a task|a node|ended|stopped using)|which was lost))|` +
 		`a few seconds for its former)`), "waits $1"},
+	{"start", regexp.MustCompile(`(took longer than its timeout of \w+): \S+ (never started|waited \w+ to start).*`),
+		"$1"},
 	{"to restore", regexp.MustCompile(`ended, to restore the snapshot`), "ended, as the data goes back"},
 	{"", regexp.MustCompile(`(` + beforeDuration + `\d+h)\b`), "${1}0m"},
 	{"", regexp.MustCompile(`(` + beforeDuration + `(\d+h)?\d+m)\b`), "${1}0s"},

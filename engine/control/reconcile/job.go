@@ -3,6 +3,7 @@ package reconcile
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -44,7 +45,7 @@ func (s *service) job() {
 	}
 	if d := run.Deadline; d != nil {
 		if !s.now.Before(d.AsTime()) {
-			s.endRun(run, api.OutcomeFailed, s.withCause(phrase.TimedOut(s.svc.Spec.Job.Timeout.AsDuration())))
+			s.endRun(run, api.OutcomeFailed, s.whyTimedOut(run))
 			return
 		}
 		s.wakeAt(d.AsTime())
@@ -56,6 +57,36 @@ func (s *service) job() {
 			s.vacate(s.slot[id])
 		}
 	}
+}
+
+// whyTimedOut returns the reason of a run whose deadline has passed. The timeout includes waits, so the reason names a
+// task that is still waiting, or that has waited for a tenth of the timeout or more.
+func (s *service) whyTimedOut(run *api.JobRun) *api.Phrase {
+	timeout := s.svc.Spec.Job.Timeout.AsDuration()
+	why := phrase.TimedOut(timeout)
+	if lost := s.withCause(why); lost != why {
+		return lost
+	}
+	for _, t := range s.Tasks {
+		if t.Run != run.Number || !state.Live(t) {
+			continue
+		}
+		created, started := t.CreatedAt.AsTime(), t.Status.GetStartedAt()
+		if t.NodeId == "" && t.Wait != nil {
+			return phrase.Because(why, phrase.StillWaiting(t.Id, phrase.ReasonOf(t.Wait)))
+		}
+		waited := started.AsTime().Sub(created).Truncate(time.Second)
+		if started == nil || waited <= 0 || waited < timeout/10 {
+			continue
+		}
+		late := phrase.WaitedToStart(t.Id, waited)
+		if n := s.node(t.NodeId); n.GetStatus() == api.NodeUp && n.StatusSince.AsTime().After(created) &&
+			!n.StatusSince.AsTime().After(started.AsTime()) {
+			late = phrase.Because(late, phrase.NodeWasNotUp(n.Name))
+		}
+		return phrase.Because(why, late)
+	}
+	return why
 }
 
 // completion reports whether a slot is one of the job's completions.

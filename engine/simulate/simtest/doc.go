@@ -148,7 +148,7 @@
 //	    rebalance_after_a_node_returned rebalance_stop_first rebalance_that_fails
 //	    rebalance_overtaken TestRebalance TestRebalanceCarriedOut
 //	jobs: completions, concurrency, retries, timeout, a new run on update, schedules:
-//	    jobs job_retries job_timeout job_new_version_under_way job_schedule
+//	    jobs job_retries job_timeout job_timeout_includes_waits job_new_version_under_way job_schedule
 //	    job_on_a_drained_node dependencies_on_a_job
 //	jobs that an operator starts and cancels, also while releases and other services depend on them; history:
 //	    job_by_an_operator job_by_an_operator_replaces
