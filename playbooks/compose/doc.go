@@ -24,7 +24,8 @@ type Project struct {
 	Places      map[string]Place  // by path, joined with Separator
 	Values      map[string]string // of variables
 	Run         bool              // all values are known: a variable that isn't set is empty
-	// Unset has the variables that aren't set although the source of a mount needs them, if Run is set.
+	// Unset has the variables that aren't set although the source of a mount needs them. For one that an env file
+	// uses, Place and Entry are in that file, and Name is the variable in the source. Without Run, it has only those.
 	Unset map[SourceKey]Substituted
 	// Profiles are those that .env turns on.
 	Profiles []string

@@ -19,15 +19,19 @@ type SourceKey struct{ Service, Volume, Key string }
 type UnsetMount struct {
 	Program  string // its service or sidecar, as spec.Programs names it
 	Variable string
+	Through  string // the variable in the source, if an env file builds that from Variable
 	Source   string // without the variable
 	Place    Place
 }
 
 // Problem returns the error for deploying the mount.
 func (u UnsetMount) Problem() Note {
+	where := "in .env, in your shell or with --set " + u.Variable + "=VALUE"
+	if u.Through != "" { // only this works for every env file, and for compose()
+		where = "above this line"
+	}
 	return Note{Place: u.Place, Text: fmt.Sprintf("the variable %s is not set, so the source of a mount would be %q: "+
-		"set it in .env, in your shell or with --set %[1]s=VALUE, or write ${%[1]s:-} if it may be empty",
-		u.Variable, u.Source)}
+		"set it %s, or write ${%[1]s:-} if it may be empty", u.Variable, u.Source, where)}
 }
 
 // checkSource records a mount if it is an UnsetMount.
@@ -41,7 +45,12 @@ func (im *importer) checkSource(s *service, m mounted) {
 	}
 	check := func(key SourceKey, source string, isDeployed bool) {
 		if u, lacks := im.project.Unset[key]; lacks && !isDeployed {
-			im.unset = append(im.unset, UnsetMount{program, u.Unset, source, cmp.Or(u.Place, im.place(m.at))})
+			at := cmp.Or(u.Place, im.place(m.at))
+			mount := UnsetMount{Program: program, Variable: u.Unset, Source: source, Place: at}
+			if u.Entry != "" {
+				mount.Through = u.Name
+			}
+			im.unset = append(im.unset, mount)
 		}
 	}
 	isDeployed := im.isDeployed(m)

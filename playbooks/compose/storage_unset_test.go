@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -70,5 +71,56 @@ func TestUnsetVariablesInSources(t *testing.T) {
 		require.Empty(t, got, "with the variable: %s", text)
 		got, _ = read(with, "")
 		require.Equal(t, want, got, "deployed with the variable: %s", text)
+	}
+}
+
+func TestUnsetVariablesThroughEnvFiles(t *testing.T) {
+	const db = `services: {db: {image: app, volumes: ["${Z}:/d"]}}`
+	for env, want := range map[string]string{
+		"Z=${X}/pg":                        "X .env:1 /pg",
+		"A=$X\nB=${A}/pg\nZ=\"${B}/data\"": "X .env:1 /pg/data",
+		"A=${X}/pg\nZ=${Y:-${A}}":          "X .env:1 /pg",
+		"A=${X}/pg\nZ=${A:-/srv}":          "X .env:1 /pg",
+		"Z=${X}/pg\nZ=${Z}/data":           "X .env:1 /pg/data",
+		"Z=${X}/pg\nX=/srv":                "X .env:1 /pg",
+		"A=/a\nZ=\"/srv${A}\\\\${X}\"":     `X .env:2 /srv/a\`,
+
+		"X=/srv\nZ=${X}/pg":         "",
+		"Z=${X:-/srv}/pg":           "",
+		"Z=${X-}/pg":                "",
+		"A=${X}\nZ=${A:-/srv}/pg":   "",
+		"A=${X}/pg\nZ=${A:+/srv}":   "",
+		"Z=${X}/pg\nZ=/pg":          "",
+		"A=${X}\nZ=/srv # was ${X}": "",
+		"A=${X}\nZ='/srv/${X}'":     "",
+	} {
+		for _, included := range []bool{false, true} {
+			dir := t.TempDir()
+			files, want := map[string]string{"compose.yml": db, ".env": env}, want
+			if included {
+				files = map[string]string{
+					"compose.yml": "include: [{path: db.yml, env_file: db.env}]", "db.yml": db, "db.env": env,
+				}
+				want = strings.Replace(want, ".env", "db.env", 1)
+			}
+			for name, text := range files {
+				require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+			}
+			read := func(run bool, shell map[string]string) (unset string) {
+				o := project.Options{Files: []string{filepath.Join(dir, "compose.yml")}, Run: run, Shell: shell}
+				p, err := project.Read(t.Context(), o)
+				require.NoError(t, err, env)
+				made, err := compose.Import(p, compose.Options{Deploy: true, Module: !run})
+				require.NoError(t, err, env)
+				for _, u := range made.Unset {
+					unset += fmt.Sprintf("%s %s:%d %s", u.Variable, u.Place.File, u.Place.Line, u.Source)
+				}
+				return unset
+			}
+			require.Equal(t, want, read(true, nil), env)
+			require.Equal(t, want, read(false, nil), "for compose(): %s", env)
+			require.Empty(t, read(true, map[string]string{"X": "/x"}), env)
+			require.Empty(t, read(true, map[string]string{"Z": "/pg"}), env)
+		}
 	}
 }

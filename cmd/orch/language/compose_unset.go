@@ -26,7 +26,7 @@ func (p *Projects) RefuseUnset(cmd *cobra.Command, stack *api.StackSpec, kept st
 	}
 	all := &compose.Error{}
 	for _, u := range p.Unset {
-		if runs[u.Program] && params[u.Variable] == nil {
+		if runs[u.Program] && params[cmp.Or(u.Through, u.Variable)] == nil {
 			all.Problems = append(all.Problems, u.Problem())
 		}
 	}

@@ -19,9 +19,9 @@ import (
 )
 
 // environment returns the variables of a project: those of its .env files, unless shell has them. It also returns the
-// variables that these files use.
+// variables that these files use, and adds to g, which may be nil.
 func environment(
-	dir string, files []string, shell map[string]string,
+	dir string, files []string, shell map[string]string, g gaps,
 ) (values map[string]string, used []compose.Substituted, err error) {
 	if file := filepath.Join(dir, ".env"); len(files) == 0 {
 		if info, err := os.Stat(file); err == nil && !info.IsDir() {
@@ -42,11 +42,7 @@ func environment(
 		if content, err = textfile.Env(content); err != nil {
 			return nil, nil, fmt.Errorf("cannot read the variables in %s: %w", file, err)
 		}
-		env, err := readEnv(compose.File{Path: nameIn(dir, file), Content: content}, "", values,
-			func(name string) (string, bool) {
-				value, ok := shell[name]
-				return value, ok
-			})
+		env, err := readEnv(compose.File{Path: nameIn(dir, file), Content: content}, "", values, lookupIn(shell), g)
 		if err != nil {
 			return nil, nil, fmt.Errorf("cannot read the variables in %s: %w", file, err)
 		}
@@ -68,12 +64,12 @@ func readEnvFile(
 		return nil, err
 	}
 	f.Content = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
-	return readEnv(f, format, values, lookup)
+	return readEnv(f, format, values, lookup, nil)
 }
 
-// readEnv is like readEnvFile, for a file that is decoded.
+// readEnv is like readEnvFile, for a file that is decoded. It adds to g, which may be nil.
 func readEnv(
-	f compose.File, format string, values map[string]string, lookup func(string) (string, bool),
+	f compose.File, format string, values map[string]string, lookup func(string) (string, bool), g gaps,
 ) (*compose.Env, error) {
 	content := f.Content
 	before, asked := maps.Clone(values), map[string]bool{}
@@ -92,27 +88,30 @@ func readEnv(
 		return nil, fmt.Errorf("there is no format %s: use raw, or leave it out", strconv.Quote(format))
 	}
 	env, seen := &compose.Env{}, map[string]bool{}
+	mapping := func(name string) (string, bool) {
+		if value, ok := lookup(name); ok {
+			return value, true
+		}
+		value, ok := before[name]
+		if seen[name] {
+			value, ok = values[name], true
+		}
+		return value, ok
+	}
 	for i, line := range strings.Split(string(content), "\n") { // the parser keeps neither order nor places
 		m := envName.FindStringSubmatch(line)
 		if m == nil {
 			continue
 		}
+		at := compose.Place{File: f.Path, Line: i + 1}
+		if _, isOverridden := lookup(m[1]); g != nil && !isOverridden {
+			g.record(assignment{m[1], values[m[1]]}, line, at, mapping)
+		}
 		for piece, isUse := range pieces(line) {
 			if !isUse {
 				continue
 			}
-			u := use(piece, func(name string) (string, bool) {
-				if value, ok := lookup(name); ok {
-					return value, true
-				}
-				value, ok := before[name]
-				if seen[name] {
-					value, ok = values[name], true
-				}
-				return value, ok
-			})
-			if asked[u.Name] {
-				at := compose.Place{File: f.Path, Line: i + 1}
+			if u := use(piece, mapping); asked[u.Name] {
 				env.Substituted = append(env.Substituted, compose.Substituted{Use: u, Place: at, Entry: m[1]})
 			}
 		}

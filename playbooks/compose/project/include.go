@@ -14,9 +14,9 @@ import (
 	"orch/internal/textfile"
 )
 
-// includedEnvFiles returns the files of variables of the projects that a file in dir includes, as ApplyInclude in
+// includedEnvFiles returns the files of variables of each project that a file in dir includes, as ApplyInclude in
 // compose-go's loader/include.go finds them.
-func includedEnvFiles(dir string, root *yaml.Node) (all []string) {
+func includedEnvFiles(dir string, root *yaml.Node) (all [][]string) {
 	from := func(path string) string {
 		if filepath.IsAbs(path) {
 			return filepath.Clean(path)
@@ -33,9 +33,10 @@ func includedEnvFiles(dir string, root *yaml.Node) (all []string) {
 			folder := cmp.Or(value(x, "project_directory").Value, filepath.Dir(paths[0]))
 			files = []string{filepath.Join(folder, ".env")}
 		}
-		for _, file := range files {
-			all = append(all, from(file))
+		for i, file := range files {
+			files[i] = from(file)
 		}
+		all = append(all, files)
 	}
 	return all
 }
@@ -61,7 +62,7 @@ func (ix *index) checkIncludedEnv(own []string) error {
 	for i := range own {
 		own[i], _ = filepath.Abs(own[i]) // it has been read
 	}
-	for _, file := range slices.Compact(slices.Sorted(slices.Values(ix.includedEnv))) {
+	for _, file := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(ix.includedEnv...)))) {
 		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 			continue // the parser reports it, unless it is optional
 		}

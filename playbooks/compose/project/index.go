@@ -29,7 +29,7 @@ type index struct {
 	visits   int
 	problems []compose.Note
 
-	includedEnv []string // the files of variables of included projects, by absolute path
+	includedEnv [][]string // the files of variables of each included project, by absolute path
 
 	texts      map[string][]byte        // of the files, by absolute path
 	variables  map[string]compose.Place // of the first of each string with a $

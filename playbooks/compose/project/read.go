@@ -56,7 +56,8 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 		return nil, err
 	}
 	dir := filepath.Dir(abs)
-	values, inEnv, err := environment(dir, o.EnvFiles, o.Shell)
+	g := gaps{}
+	values, inEnv, err := environment(dir, o.EnvFiles, o.Shell, g)
 	if err != nil {
 		return nil, err
 	}
@@ -72,10 +73,11 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 	if err := index.checkIncludedEnv(o.EnvFiles); err != nil {
 		return nil, err
 	}
+	g.addIncluded(index, values)
 	home, _ := os.UserHomeDir() // "": no volume refers to it
 	s := &substitution{
 		run: o.Run, places: index.variables, entries: index.entries,
-		runes: map[compose.Use]rune{}, substituted: inEnv,
+		runes: map[compose.Use]rune{}, substituted: inEnv, gaps: g,
 	}
 	given := values[projectVariable]
 	initial := maps.Clone(values) // loading adds the project's name
@@ -94,8 +96,8 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 		Profiles: Profiles(values["COMPOSE_PROFILES"]), Home: home,
 		Open: func(path string) *compose.Found { return open(dir, path) }, ReadEnv: readEnvFile,
 	}
-	if o.Run && len(s.unset) > 0 {
-		if p.Unset, err = unsetSources(ctx, index, files, initial); err != nil {
+	if len(s.unset) > 0 {
+		if p.Unset, err = s.unsetSources(ctx, index, files, initial); err != nil {
 			return nil, err
 		}
 	}
@@ -104,7 +106,7 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 		named = ""
 	}
 	if o.Shell[projectVariable] != "" {
-		own, _, _ := environment(dir, o.EnvFiles, nil) // it has been read before
+		own, _, _ := environment(dir, o.EnvFiles, nil, nil) // it has been read before
 		given = own[projectVariable]
 	}
 	p.FormerName = cmp.Or(given, named, normalized(filepath.Base(dir)))
@@ -139,7 +141,7 @@ func Profiles(value string) []string {
 
 // usual returns the files that Compose would read in this folder.
 func usual() ([]string, error) {
-	values, _, err := environment(".", nil, nil)
+	values, _, err := environment(".", nil, nil, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,7 @@ type substitution struct {
 	entries map[string]bool          // as index.entries
 	current *substituted             // the string that a cast may still look at
 	runes   map[compose.Use]rune
+	gaps    gaps
 	trace   bool // see unsetSources
 
 	uses        []compose.Use

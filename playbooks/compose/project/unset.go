@@ -32,10 +32,15 @@ func (s *substitution) watchSources(all casts) {
 				source, rest = s.cutSource(source)
 			}
 			for _, u := range s.current.uses {
-				if u.Unset == "" || !strings.ContainsRune(source, s.runes[u]) {
+				gap, lacks := s.gaps.behind(u, s.current.mapping)
+				if u.Unset != "" && s.run { // otherwise it becomes a required param
+					gap, lacks = compose.Substituted{Use: u, Place: s.places[s.current.source]}, true
+				}
+				if !lacks || !strings.ContainsRune(source, s.runes[u]) {
 					continue
 				}
-				s.unset = append(s.unset, compose.Substituted{Use: u, Place: s.places[s.current.source]})
+				gap.Name = u.Name
+				s.unset = append(s.unset, gap)
 				if s.trace {
 					return tracer + strconv.Itoa(len(s.unset)-1) + rest, nil
 				}
@@ -61,10 +66,12 @@ func (s *substitution) cutSource(marked string) (source, rest string) {
 
 // unsetSources returns compose.Project.Unset. Variables are substituted before overrides, includes and extends decide
 // which mounts a service has. So it loads the project again with tracers, and looks where those end up.
-func unsetSources(
+func (s *substitution) unsetSources(
 	ctx context.Context, ix *index, files []string, values map[string]string,
 ) (map[compose.SourceKey]compose.Substituted, error) {
-	s := &substitution{run: true, trace: true, places: ix.variables, entries: ix.entries, runes: map[compose.Use]rune{}}
+	s = &substitution{
+		run: s.run, gaps: s.gaps, trace: true, places: ix.variables, entries: ix.entries, runes: map[compose.Use]rune{},
+	}
 	model, err := load(ctx, ix, files, values, s)
 	if err != nil {
 		return nil, s.explain(ix, err)
