@@ -61,6 +61,21 @@ func TestRenamedVolumesKeepTheirData(t *testing.T) {
 			"orch backup rm shop/store --all => a rename has replaced", "wait 2h",
 			"orch backup rm shop/store --all => are stored as", has,
 		},
+		"name in the trash": {
+			plain, "wait 30m", old, "wait 30m", "orch volume rm shop/store",
+			command + " => error: .*`orch volume purge shop/store`.*--replace",
+			renamed + " => `orch volume purge shop/store`.*`" + command + " --replace`",
+			command + " --replace => can't be mounted", has, renamed, "orch volume ls --trash => shop/store .*removed",
+		},
+		"name that was purged": {
+			plain, "wait 30m", old, "wait 30m", "orch volume rm shop/store", "orch volume purge shop/store",
+			renamed, has,
+		},
+		"both in a removed stack": {
+			plain, "wait 30m", "orch stack rm shop", "wait 2m",
+			renamed + " => deploy the stack with the name .data. and run `" + command + " --replace`",
+			old, "wait 30m", command + " --replace", renamed, has,
+		},
 		"per slot by mistake": {slots, "wait 30m", "orch volume rename shop/data store-1 --replace", has, slots, has},
 		"in progress": {
 			"orch volume move shop/data n2 --detach &", command + " => the move .* is in progress", "wait 30m",

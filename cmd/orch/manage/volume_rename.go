@@ -26,8 +26,9 @@ Nothing is copied, and tasks keep running. The old name still refers to the same
 data, so that rollbacks find it, and no other volume can take that name.
 
 If you have already deployed the new name and got an empty volume, --replace
-puts that one in the trash, and restarts its tasks with the data of OLD. It asks
-for confirmation; without a terminal, it needs --yes.`,
+puts that one in the trash, and restarts its tasks with the data of OLD. You
+also need --replace if a volume in the trash has the name. It asks for
+confirmation; without a terminal, it needs --yes.`,
 		Example: "  orch volume rename shop/data pgdata\n  orch volume rename shop/data pgdata --replace",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cli.Exactly("a volume, STACK/OLD", "its new name")(cmd, args); err != nil {
@@ -38,8 +39,8 @@ for confirmation; without a terminal, it needs --yes.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			stack, _, _ := strings.Cut(args[0], "/")
 			name := strings.TrimPrefix(args[1], stack+"/")
-			question := fmt.Sprintf("Put volume %s/%s in the trash, and restart its tasks with the data of %s?",
-				stack, name, args[0])
+			question := fmt.Sprintf("Put volume %s/%s in the trash, and give its tasks, also those of earlier "+
+				"releases, the data of %s?", stack, name, args[0])
 			if err := cli.Confirm(cmd, yes || !replace, question); err != nil {
 				return err
 			}
@@ -58,7 +59,7 @@ for confirmation; without a terminal, it needs --yes.`,
 				"refers to the same data.", args[0], name)
 		}),
 	}
-	cmd.Flags().BoolVar(&replace, "replace", false, "put an existing volume NEW in the trash")
+	cmd.Flags().BoolVar(&replace, "replace", false, "take the name from an existing or trashed volume NEW")
 	cli.YesFlag(cmd, &yes)
 	timeoutFlag(cmd, &timeout)
 	return cmd

@@ -2,6 +2,7 @@ package draft
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -88,18 +89,27 @@ func checkAtRest(v state.View, stack string) error {
 	return nil
 }
 
-// displace puts the copies of the volume that loses its name into the trash.
+// displace puts the copies of the volume that loses its name into the trash, unless they are there already.
 func (d *Draft) displace(v state.View, r *api.RenameVolumeRequest, rows []*api.Volume, trash *api.VolumeTrash) error {
 	id := v.StoredVolume(r.Volume)
 	if !slices.ContainsFunc(v.Copies(id), func(row *api.Volume) bool { return row.Exists && !row.InTrash() }) {
 		return fmt.Errorf("it has no data to replace volume %q with: undelete or restore it first", r.Name)
 	}
 	if !r.Replace {
+		_, from, _ := strings.Cut(r.Volume, "/")
+		if advice := d.names.TrashAdvice(from, r.Name, "take the name anyway with --replace"); advice != "" {
+			return errors.New(advice)
+		}
 		return fmt.Errorf("the stack already has a volume %q: --replace puts that in the trash, and restarts its "+
 			"tasks with the data of %q", r.Name, r.Volume)
 	}
 	change := &api.ChangeVolumes{}
 	for _, row := range rows {
+		if row.InTrash() {
+			d.Warnings = append(d.Warnings, fmt.Sprintf("Generation %d of %s on %s stays in the trash. It can still "+
+				"be undeleted and exported, but it can't be mounted.", row.Generation, row.Id, row.NodeName))
+			continue
+		}
 		if n := v.Node(row.NodeId); n != nil && !state.KnowsRows(n) {
 			return fmt.Errorf("node %q is too old to keep volume %q in the trash: run `orch upgrade`", n.Name, row.Id)
 		}

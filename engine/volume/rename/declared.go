@@ -1,6 +1,7 @@
 package rename
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -67,12 +68,15 @@ func (n *Names) followSlot(svc *api.ServiceSpec, vol *api.VolumeSpec, slot api.T
 		if err := n.check(from, to); err != nil {
 			return err
 		}
-		advice := fmt.Sprintf("orch volume rename %s %s --replace", n.id(from), to)
+		replace := fmt.Sprintf("run `orch volume rename %s %s --replace` first", n.id(from), to)
 		if st := n.view.Stack(n.row.Stack); st == nil || st.Removed {
-			advice = "orch volume rm " + n.id(to)
+			replace = fmt.Sprintf("deploy the stack with the name %q and %s", from, replace)
 		}
-		return fmt.Errorf("volumes %q and %q both exist. To continue with the data of %[1]q, run `%[3]s` first, "+
-			"which puts the other one in the trash. To keep the data of %[2]q, remove renamed_from", from, to, advice)
+		if advice := n.TrashAdvice(from, to, replace); advice != "" {
+			return errors.New(advice)
+		}
+		return fmt.Errorf("volumes %q and %q both exist. To continue with the data of %[1]q, %[3]s, "+
+			"which puts the other one in the trash. To keep the data of %[2]q, remove renamed_from", from, to, replace)
 	}
 	return n.Rename(from, to, vol.Origin)
 }

@@ -86,12 +86,25 @@ func (n *Names) all() []string {
 	return slices.Compact(names)
 }
 
-// Displaced returns the copies that a rename would take the name from, and whether a service mounts that volume.
+// Displaced returns the copies that a rename would take the name from, and whether a service mounts that volume. Those
+// in the trash count until they are purged, because an undelete and a rollback would no longer bring their data back.
 func (n *Names) Displaced(from, to string) (rows []*api.Volume, isMounted bool) {
 	if n.row.Stored(from) == n.row.Stored(to) {
 		return nil, false
 	}
-	return n.live(to), n.isMounted(to)
+	isGivenUp := func(row *api.Volume) bool { return row.Trash.GetPurge() || row.InTrash() && row.Unowned }
+	return slices.DeleteFunc(n.view.Copies(n.id(to)), isGivenUp), n.isMounted(to)
+}
+
+// TrashAdvice says how to free a name that only copies in the trash have, or else returns "". replace is the
+// instruction for taking the name anyway.
+func (n *Names) TrashAdvice(from, to, replace string) string {
+	if len(n.live(to)) > 0 || n.isMounted(to) {
+		return ""
+	}
+	return fmt.Sprintf("a volume in the trash still has the name %q, and a rollback to a release that mounted it "+
+		"would get the data of %q instead. Choose another name, have an admin delete that volume with "+
+		"`orch volume purge %s`, or %s", to, from, n.id(to), replace)
 }
 
 // Rename gives a volume another name, unless that is its name already. The caller has to deal with what is Displaced.
