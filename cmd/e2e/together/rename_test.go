@@ -76,6 +76,15 @@ func TestRenamedVolumesKeepTheirData(t *testing.T) {
 			renamed + " => deploy the stack with the name .data. and run `" + command + " --replace`",
 			old, "wait 30m", command + " --replace", renamed, has,
 		},
+		"secret that waits for a release": {
+			"orch secret create key - --replace", old + " key", "orch secret create shop/key -",
+			command + ` => (?s)is now named store.*release 3\n.*~ service web.*to its own.*Converged`, same,
+			`orch volume rename shop/store third => ^Volume [^\n]*\n$`,
+		},
+		"secret that waits for a replacement": {
+			"orch secret create key - --replace", plain + " key", "wait 30m", "orch secret create shop/key -",
+			command + " --replace => ~ service web", has,
+		},
 		"per slot by mistake": {slots, "wait 30m", "orch volume rename shop/data store-1 --replace", has, slots, has},
 		"in progress": {
 			"orch volume move shop/data n2 --detach &", command + " => the move .* is in progress", "wait 30m",

@@ -3,6 +3,7 @@ package manage
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,8 +23,12 @@ func volumeRename() *cobra.Command {
 		Long: `Rename a volume with all its copies, its trash and its backups. Then use the new
 name in the playbook. volume("NEW", renamed_from = "OLD") does both in one step.
 
-Nothing is copied, and tasks keep running. The old name still refers to the same
-data, so that rollbacks find it, and no other volume can take that name.
+Nothing is copied. The old name still refers to the same data, so that rollbacks
+find it, and no other volume can take that name.
+
+The rename is a new release, which keeps tasks running. If it also brings a
+change that was waiting for one, such as a secret's new value, the command shows
+that and waits until the tasks have been updated.
 
 If you have already deployed the new name and got an empty volume, --replace
 puts that one in the trash, and restarts its tasks with the data of OLD. You
@@ -51,16 +56,28 @@ confirmation; without a terminal, it needs --yes.`,
 			} else if err != nil {
 				return err
 			}
-			if replace {
-				r.Msg.Changes, r.Msg.Volumes = nil, nil // they go by stored names, and read like the reverse change
-				return follow(cmd, client, r.Msg, timeout)
-			}
-			return cli.Report(cmd, nil, "Volume %s is now named %s. Use that name in the playbook; the old one still "+
+			err = cli.Report(cmd, nil, "Volume %s is now named %s. Use that name in the playbook; the old one still "+
 				"refers to the same data.", args[0], name)
+			r.Msg.Changes, r.Msg.Volumes = withoutVolumes(r.Msg.Changes), nil
+			if err != nil || !replace && len(r.Msg.Changes) == 0 {
+				return err
+			}
+			return follow(cmd, client, r.Msg, timeout)
 		}),
 	}
 	cmd.Flags().BoolVar(&replace, "replace", false, "take the name from an existing or trashed volume NEW")
 	cli.YesFlag(cmd, &yes)
 	timeoutFlag(cmd, &timeout)
 	return cmd
+}
+
+// withoutVolumes returns what a rename's release changes besides volumes and their mounts. Those go by stored names,
+// and would read like the reverse change.
+func withoutVolumes(changes []*api.Change) []*api.Change {
+	for _, c := range changes {
+		c.Fields = slices.DeleteFunc(c.Fields, func(f *api.FieldChange) bool {
+			return strings.HasPrefix(f.Path, "task.mounts")
+		})
+	}
+	return slices.DeleteFunc(changes, func(c *api.Change) bool { return c.Kind == api.KindVolume })
 }
