@@ -114,7 +114,9 @@ func scaleStack(
 	pins, progress := &render.Pins{Stack: r.Stack, Services: before}, render.NewProgress(out, "text")
 	progress.Place = cli.Place(cmd)
 	if len(before) < len(counts) {
-		r.Changes = slices.DeleteFunc(r.Changes, func(c *api.Change) bool { return before[c.Name] != nil })
+		r.Changes = slices.DeleteFunc(r.Changes, func(c *api.Change) bool {
+			return before[c.Name] != nil && c.Effect == api.EffectInPlace && c.Kind == api.KindService
+		})
 		r.Changed, pins.Release = len(r.Changes) > 0, r.Release
 		progress.Release(r)
 	}
