@@ -87,7 +87,7 @@ func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[
 		Warnings: slices.Concat(s.drafts().Warnings(ctx, d), d.Broken), Stopped: d.KeepStopped, Volumes: d.Volumes,
 		Pace: d.Release.Pace,
 	}
-	if v := s.Store.View(); !d.IsNeeded(v) && !d.IsRetry(v) && !d.IsRenewal() {
+	if v := s.Store.View(); !d.IsNeeded(v) && !d.IsRetry(v) && !d.IsRenewal() && !d.IsFromOtherFile(v) {
 		return connect.NewResponse(out), nil
 	}
 	c := d.Command(ca.From(ctx).ID)

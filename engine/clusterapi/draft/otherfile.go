@@ -20,5 +20,9 @@ func otherFile(v state.View, next *api.Release, b *api.Bundle) string {
 		return ""
 	}
 	return fmt.Sprintf("stack %q was deployed from %s, and %s declares it too: give one of them another name, "+
-		"or replace the stack with `orch run --replace`", next.Stack, before, now)
+		"or replace the stack with `orch deploy --replace`", next.Stack, before, now)
 }
+
+// IsFromOtherFile reports whether the draft's playbook has another file name than the stack's. Then it is worth a
+// release even if it changes nothing, since that records the name.
+func (d *Draft) IsFromOtherFile(v state.View) bool { return otherFile(v, d.Release, d.bundle) != "" }
