@@ -32,8 +32,22 @@ func (t *track) backupDue(v state.View) (due time.Time) {
 		if last.GetWork().GetSnapshot() == b.Id { // from start to start, or the backups would drift
 			due = last.CreatedAt.AsTime().Add(every)
 		}
+		if at := t.filledAt(); b.TakenAt.AsTime().Before(at) {
+			due = earlier(due, at)
+		}
 	}
 	return later(due, t.retryAt(v, last, every))
+}
+
+// filledAt returns when a track's copy got data that its backups can't have, by an import or from another volume's
+// backup, or else the zero time. A copy that started empty doesn't count: see DESIGN.md.
+func (t *track) filledAt() time.Time {
+	op := t.row.GetOperation()
+	isForeign := op.GetKind() == api.OperationImport || op.GetKind() == api.OperationRestore && op.RunSubject != t.id
+	if !isForeign || op.Outcome != api.OutcomeSucceeded || op.Generation != t.row.Generation {
+		return time.Time{}
+	}
+	return t.row.ChosenAt.AsTime()
 }
 
 // retryAt returns the end of the pause after a run that didn't succeed, or else the zero time. last may be nil.
