@@ -48,6 +48,7 @@ type mounted struct {
 	path                 string // value, if that is a path of the project: clean, and relative or below ~
 	place                mountPlace
 	owner                string // the service that has it in its volumes
+	lacksSource          bool   // it is a bind without the key source
 	readOnly, create     bool
 	size, mode, pin      node
 	copies               node
@@ -64,6 +65,7 @@ func (im *importer) mounted(s *service, x any) mounted {
 	keys, _ := x.(map[string]any)
 	m := mounted{kind: scalar(keys["type"]), source: scalar(keys["source"]), target: scalar(keys["target"])}
 	m.owner, m.readOnly = s.name, im.isTrue(keys["read_only"])
+	m.lacksSource = m.kind == "bind" && keys["source"] == nil
 	// The short syntax has the key bind, whose create_host_path is on by default (transform/volume.go of compose-go).
 	if bind, has := keys["bind"].(map[string]any); has {
 		m.create = bind["create_host_path"] == nil || im.isTrue(bind["create_host_path"])
@@ -88,7 +90,7 @@ func (im *importer) mounted(s *service, x any) mounted {
 		if strings.HasPrefix(m.value, "~/..") { // Clean would drop the ~
 			m.path = path.Clean(im.atHome(m.value))
 		}
-		if m.value == m.path { // compose-go drops the ./ in files that it extends or includes
+		if m.value == m.path || m.value == "" { // compose-go drops the ./ in files that it extends or includes
 			m.value = shownPath(m.path)
 		}
 	}

@@ -14,11 +14,11 @@ import (
 // the Key "name" or "device".
 type SourceKey struct{ Service, Volume, Key string }
 
-// UnsetMount is a mount whose source lacks a variable, and isn't what the deployed stack uses. It must not be deployed.
-// It doesn't fail the import, which may know neither the cluster nor the profiles that are on.
+// UnsetMount is a mount whose source is missing or lacks a variable, and isn't what the deployed stack uses. It must
+// not be deployed. It doesn't fail the import, which may know neither the cluster nor the profiles that are on.
 type UnsetMount struct {
 	Program  string // its service or sidecar, as spec.Programs names it
-	Variable string
+	Variable string // "": it is a bind without a source
 	Through  string // the variable in the source, if an env file builds that from Variable
 	Source   string // without the variable
 	Place    Place
@@ -26,6 +26,9 @@ type UnsetMount struct {
 
 // Problem returns the error for deploying the mount.
 func (u UnsetMount) Problem() Note {
+	if u.Variable == "" {
+		return Note{Place: u.Place, Text: "a bind mount needs a source: add one, such as `source: ./data`"}
+	}
 	where := "in .env, in your shell or with --set " + u.Variable + "=VALUE"
 	if u.Through != "" { // only this works for every env file, and for compose()
 		where = "above this line"
@@ -36,12 +39,15 @@ func (u UnsetMount) Problem() Note {
 
 // checkSource records a mount if it is an UnsetMount.
 func (im *importer) checkSource(s *service, m mounted) {
-	if len(im.project.Unset) == 0 || m.kind == "tmpfs" {
+	if len(im.project.Unset) == 0 && !m.lacksSource || m.kind == "tmpfs" {
 		return
 	}
 	program := s.as
 	if m.place.service != s.as {
 		program = m.place.service + "/" + s.as
+	}
+	if st := im.storage(); m.lacksSource && !im.isBindOf(st.before[m.place], st.folders[m.path]) {
+		im.unset = append(im.unset, UnsetMount{Program: program, Source: m.value, Place: im.place(m.at)})
 	}
 	check := func(key SourceKey, source string, isDeployed bool) {
 		if u, lacks := im.project.Unset[key]; lacks && !isDeployed {

@@ -124,3 +124,29 @@ func TestUnsetVariablesThroughEnvFiles(t *testing.T) {
 		}
 	}
 }
+
+// Compose refuses a bind without a source, and takes an empty one for the project's folder (absVolumeMount in
+// compose-go's paths/resolve.go).
+func TestBindsWithoutASource(t *testing.T) {
+	file := filepath.Join(string(newDisk(t)), "compose.yml")
+	read := func(source string, deployed *api.StackSpec) *compose.Playbook {
+		text := "services:\n  db: {image: app, volumes: [{type: bind, target: /d" + source + "}]}"
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
+		p, err := project.Read(t.Context(), project.Options{Files: []string{file}, Run: true})
+		require.NoError(t, err)
+		made, err := compose.Import(p, compose.Options{Deploy: true, Target: compose.Target{Stack: deployed}})
+		require.NoError(t, err)
+		return made
+	}
+	missing, empty, dot := read("", nil), read(`, source: ""`, nil), read(", source: .", nil)
+	require.Len(t, missing.Unset, 1)
+	require.Regexp(t, `^compose.yml:2:.*a bind mount needs a source`, missing.Unset[0].Problem().String())
+	require.Empty(t, empty.Unset)
+	require.Equal(t, dot.Notes, empty.Notes)
+
+	r, err := eval.Eval(t.Context(), eval.Options{Bundle: bundle(dot)})
+	require.NoError(t, err)
+	kept := read("", r.Spec)
+	require.Empty(t, kept.Unset)
+	require.Equal(t, string(dot.Text), string(kept.Text))
+}

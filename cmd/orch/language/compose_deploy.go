@@ -1,6 +1,7 @@
 package language
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -44,7 +45,7 @@ func (p *Projects) PrintNotes(cmd *cobra.Command) {
 	}
 	for _, u := range p.Unset {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: `orch deploy` needs %s for this mount, unless the stack already uses %q\n",
-			u.Place, u.Variable, u.Source)
+			u.Place, cmp.Or(u.Variable, "a source"), u.Source)
 	}
 }
 
