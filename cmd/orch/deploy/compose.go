@@ -30,10 +30,11 @@ func forCluster(
 		return nil, err
 	}
 	stack, params := r.Spec, ""
-	if keep && len(r.Projects.Unset) > 0 {
+	if keep && len(r.Projects.Files) > 0 {
 		if stack, params, err = evaluateKept(cmd.Context(), client, r.Result); err != nil {
 			return nil, err
 		}
+		in.NoteKept(cmd.Context(), path, r, params)
 	}
 	if err := r.Projects.RefuseUnset(cmd, stack, params); err != nil {
 		return nil, err

@@ -2,11 +2,14 @@ package language
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
@@ -24,6 +27,7 @@ type Projects struct {
 	Secrets    []compose.Secret // with absolute paths, and with the shell's values where those win
 	Notes      []string
 	Unset      []compose.UnsetMount
+	Fixed      []string // variables whose values are in the playbook, so that no parameter changes them
 }
 
 // ProjectFile is the first file of a Compose project.
@@ -36,6 +40,8 @@ type ProjectFile struct {
 type Evaluated struct {
 	*eval.Result
 	Projects Projects
+
+	target compose.Target // as given to EvaluateFor
 }
 
 // PrintNotes prints what the imports had to say.
@@ -51,6 +57,7 @@ func (p *Projects) PrintNotes(cmd *cobra.Command) {
 
 func (p *Projects) add(f ProjectFile, made *compose.Playbook) {
 	p.Files, p.Unset = append(p.Files, f), append(p.Unset, made.Unset...)
+	p.Fixed = append(p.Fixed, made.Variables...)
 	for _, n := range made.Notes {
 		p.Notes = append(p.Notes, n.String())
 	}
@@ -78,6 +85,25 @@ func ReadProjects(cmd *cobra.Command, files []ProjectFile, params string) (*Proj
 		}
 	}
 	return &im.projects, nil
+}
+
+// NoteKept makes the notes about a result describe the stack with the parameters of --keep, which are given as JSON.
+// If the projects can't be read with those, the notes stay as they are.
+func (in *ParamFlags) NoteKept(ctx context.Context, path string, r *Evaluated, params string) {
+	own, ownErr := in.read(path)
+	kept, err := eval.ReadParams([]byte(params))
+	if ownErr != nil || err != nil || len(kept) == 0 {
+		return
+	}
+	maps.DeleteFunc(kept, func(name string, _ any) bool { return slices.Contains(r.Projects.Fixed, name) })
+	maps.Copy(kept, own.Values)
+	im := &importer{given: kept, target: r.target}
+	for _, f := range r.Projects.Files {
+		if _, err := im.read(ctx, f); err != nil {
+			return
+		}
+	}
+	r.Projects.Notes = im.projects.Notes
 }
 
 // answer is what the child process of Evaluate prints.
@@ -116,6 +142,7 @@ func (in *ParamFlags) EvaluateFor(
 	if err != nil {
 		return nil, err
 	}
+	again.target = t
 	again.Warnings = first.Warnings // the cluster's answer has any others
 	return again, nil
 }
