@@ -21,11 +21,14 @@ import (
 // rehearsalSuffix follows the cluster's name in the name of a rehearsal's context.
 const rehearsalSuffix = "-rehearsal"
 
+// dialContext is replaced by tests.
+var dialContext = clients.Dial
+
 // clusterAt returns the cluster of a saved context, or nil if it doesn't answer.
 func clusterAt(ctx context.Context, name string) *api.Cluster {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	client, err := clients.Dial(ctx, name)
+	client, err := dialContext(ctx, name)
 	if err != nil {
 		return nil
 	}
@@ -69,10 +72,26 @@ func operatorName() string {
 	return name
 }
 
-// saveOperator makes a context for the cluster the default. It keeps one that works, and doesn't overwrite contexts of
-// other clusters with the same name, or of a fork that still runs.
+// selectedContextOf returns the context in use if it has a working key for the cluster, or "".
+func selectedContextOf(ctx context.Context, cluster *api.Cluster) string {
+	name, _ := clients.CurrentContext() // without a name, there is nothing to read
+	c, err := clients.ReadContext(name)
+	if err != nil {
+		return ""
+	}
+	if creds, err := c.ParseCredentials(); err != nil || creds.ClusterId != cluster.Id {
+		return ""
+	}
+	if other := clusterAt(ctx, name); other == nil || other.Lineage.GetId() != cluster.Lineage.GetId() {
+		return ""
+	}
+	return name
+}
+
+// saveOperator makes a context for the cluster the default, unless another one for it is in use. It keeps one that
+// works, and doesn't overwrite contexts of other clusters with the same name, or of a fork that still runs.
 func (f *bootstrapFlags) saveOperator(ctx context.Context, cluster *api.Cluster, sign bootstrap.Sign) error {
-	name, oldKey := cluster.Name, ""
+	name, oldKey, selected := cluster.Name, "", selectedContextOf(ctx, cluster)
 	if cluster.Lineage.GetRehearsal() {
 		name += rehearsalSuffix
 	}
@@ -93,6 +112,10 @@ func (f *bootstrapFlags) saveOperator(ctx context.Context, cluster *api.Cluster,
 			break
 		}
 		if other.Lineage.GetId() == cluster.Lineage.GetId() {
+			if selected != "" && selected != f.context {
+				f.context = selected
+				return nil
+			}
 			return f.useContext()
 		}
 		if !cluster.Lineage.GetRehearsal() && !other.Lineage.GetRehearsal() {
@@ -107,6 +130,10 @@ func (f *bootstrapFlags) saveOperator(ctx context.Context, cluster *api.Cluster,
 	}
 	if err := clients.SaveCredentials(f.context, creds, key); err != nil {
 		return err
+	}
+	if selected != "" {
+		f.switched += fmt.Sprintf("Saved context %s. To make it the default: orch context use %[1]s\n", f.context)
+		return nil
 	}
 	return f.useContext()
 }

@@ -1,0 +1,55 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+
+	"orch/cmd/internal/clients"
+	"orch/engine/api"
+)
+
+// infoCluster only says which cluster it is.
+type infoCluster struct {
+	clients.Cluster
+	cluster *api.Cluster
+}
+
+func (c infoCluster) Info(
+	context.Context, *connect.Request[api.InfoRequest],
+) (*connect.Response[api.InfoResponse], error) {
+	return connect.NewResponse(&api.InfoResponse{Cluster: c.cluster}), nil
+}
+
+func TestBootstrapKeepsASelectedContextOfTheCluster(t *testing.T) {
+	t.Setenv("ORCH_CONFIG", t.TempDir())
+	t.Setenv("ORCH_CONTEXT", "")
+	prod := &api.Cluster{Id: "1", Name: "prod"}
+	clusters := map[string]*api.Cluster{
+		"prod": prod, "admin": prod, "revoked": nil,
+		"lab": {Id: "2"}, "fork": {Id: "1", Lineage: &api.Lineage{Id: "f"}},
+	}
+	dialContext = func(_ context.Context, name string) (clients.Cluster, error) {
+		return infoCluster{cluster: clusters[name]}, nil
+	}
+	t.Cleanup(func() { dialContext = clients.Dial })
+	key, _, err := clients.NewKey()
+	require.NoError(t, err)
+	for name, c := range clusters {
+		creds := &api.OperatorCredentials{ClusterId: cmp.Or(c, prod).Id}
+		require.NoError(t, clients.SaveCredentials(name, creds, key))
+	}
+	for selected, want := range map[string]string{"admin": "admin", "revoked": "prod", "lab": "prod", "fork": "prod"} {
+		require.NoError(t, clients.UseContext(selected))
+		f := &bootstrapFlags{}
+		require.NoError(t, f.saveOperator(t.Context(), prod, nil))
+		got, err := clients.CurrentContext()
+		require.NoError(t, err)
+		require.Equal(t, want, got, selected)
+		require.Equal(t, want, f.context, "the context for --join")
+		require.Equal(t, want != selected, f.switched != "")
+	}
+}
