@@ -1,6 +1,7 @@
 package clusterapi_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -54,6 +55,16 @@ func TestATeamNeedsAGrantOrALoginForARegistry(t *testing.T) {
 
 	d.allow(&api.Allowance{Grants: []string{"registry:other.test"}})
 	require.NoError(t, d.deploy(d.pulling("s3", "other.test/app:1")))
+}
+
+// No grant would help, so the refusal must not advise the one for the name's host.
+func TestAnotherStacksImageIsRefusedBeforeItsRegistry(t *testing.T) {
+	d, id := newConfinedDesk(t), strings.Repeat("ab", 32)
+	theirs := &api.Image{Stack: "other", Id: "sha256:" + id, Platform: amd64}
+	d.commit(&api.Command{Kind: &api.Command_PutImage{PutImage: theirs}})
+	const want = `names an image of stack "other"`
+	require.ErrorContains(t, d.deploy(d.pulling("s", "localhost/orch/image:"+id)), want)
+	require.ErrorContains(t, errorOf(d.Plan(d.ci, planRequest())), want)
 }
 
 func TestAnInheritedRegistryIsRevokedOnceItIsRecorded(t *testing.T) {

@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,12 +19,12 @@ import (
 func (d *Draft) admit(ctx context.Context, v state.View) error {
 	by, stack := ca.From(ctx), d.Release.Stack
 	if !d.onlyPlan {
-		return access.MayChange(v, by, stack)
+		return cmp.Or(access.MayChange(v, by, stack), access.MayRunImages(v, by, d.Release.Spec))
 	}
 	if d.blind = !registry.MayDeploy(v, by, stack); d.blind {
 		return nil
 	}
-	return access.MayRoute(v, by, d.Release.Spec)
+	return cmp.Or(access.MayRoute(v, by, d.Release.Spec), access.MayRunImages(v, by, d.Release.Spec))
 }
 
 // errUnknownRegistry is why no node is asked about a tag in a blind plan.

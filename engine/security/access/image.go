@@ -13,9 +13,9 @@ import (
 	"orch/engine/state"
 )
 
-// mayRunImages returns an error if a stack's next release newly names an image that was built for a stack which the
+// MayRunImages returns an error if a stack's next release newly names an image that was built for a stack which the
 // operator may not change. Docker would find it on a node that has loaded it.
-func mayRunImages(v state.View, id ca.Identity, next *api.StackSpec) error {
+func MayRunImages(v state.View, id ca.Identity, next *api.StackSpec) error {
 	if MayChange(v, id, "") == nil {
 		return nil
 	}

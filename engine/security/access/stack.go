@@ -120,7 +120,7 @@ func mayRelease(v state.View, id ca.Identity, p *api.PutRelease) error {
 			return err
 		}
 	}
-	return cmp.Or(MayRoute(v, id, r.GetSpec()), mayRunImages(v, id, r.GetSpec()))
+	return cmp.Or(MayRoute(v, id, r.GetSpec()), MayRunImages(v, id, r.GetSpec()))
 }
 
 // mayChangeVolumes returns an error unless an operator may change the stacks of all rows in a change.
