@@ -229,6 +229,34 @@ func TestTheTestedImageIsOffered(t *testing.T) {
 	require.Equal(t, tested.Id, r.Msg.Builds[0].Offered[0].Id)
 }
 
+// A return to an earlier source, as after `git revert`, doesn't bring back the rebuild that the stack went back from.
+func TestARejectedImageComesLast(t *testing.T) {
+	for _, fails := range []bool{true, false} {
+		s := newShop(t)
+		good, bad := s.push("s", "1", amd64, "src"), s.push("s", "2", amd64, "src")
+		s.run(good)
+		if fails {
+			s.world.Break("build:.@222222222222", "exit 1", -1, -1)
+		}
+		if s.run(bad); !fails {
+			_, err := s.RollbackStack(t.Context(), connect.NewRequest(&api.RollbackStackRequest{Stack: "s"}))
+			require.NoError(t, err)
+			require.NoError(t, s.world.Advance(time.Hour))
+		}
+		s.run(s.push("s", "3", amd64, "other"))
+		require.Equal(t, good.Id, s.find("src").Images[0].Id)
+
+		rebuilt := s.push("s", "4", amd64, "src")
+		require.Equal(t, rebuilt.Id, s.find("src").Images[0].Id, "the stack has asked for it")
+		r, err := s.FindImages(t.Context(), connect.NewRequest(&api.FindImagesRequest{
+			Spec:    &api.StackSpec{Name: "live", Services: []*api.ServiceSpec{s.web}},
+			Sources: map[string]string{spec.BuildKey(s.web.Task.Build): "src"}, From: "s",
+		}))
+		require.NoError(t, err)
+		require.Equal(t, good.Id, r.Msg.Builds[0].Offered[0].Id)
+	}
+}
+
 // An image that was taken on request, as for a plan that was then discarded, isn't found until a release names it.
 func TestAnImageThatWasOnlyTaken(t *testing.T) {
 	s := newShop(t)

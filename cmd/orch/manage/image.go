@@ -70,7 +70,7 @@ func imageTable(r *api.ListImagesResponse) *cli.Table {
 	for _, l := range r.Images {
 		note := ""
 		if len(l.Engines) == 0 {
-			note = "no engine that answered has all of its layers; see `orch doctor`."
+			note = "no engine that answered has all of its layers; deploying its source builds it again."
 		}
 		t.Add(imagearchive.ShortID(l.Image.Id), l.Image.Stack, list(l.Names),
 			bytesize.Short(render.ImageSize(l.Image)), list(render.NumberRanges(l.Releases)),

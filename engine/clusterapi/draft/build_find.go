@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -22,7 +23,7 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 		b.awaitFirstReport(ctx)
 	}
 	v := b.View()
-	running := runningImages(v, stack)
+	running, past := runningImages(v, stack), verdictsOf(v, stack)
 	var all []*api.FoundImages
 	for _, build := range builds {
 		platforms, err := platformsOf(build, v.Nodes())
@@ -31,7 +32,8 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 		}
 		rows := ownImages(v, stack, build.Spec)
 		found := &api.FoundImages{
-			Key: build.Key, Platforms: platforms, Images: bySource(rows, req.Sources[build.Key], running[build.Key]),
+			Key: build.Key, Platforms: platforms,
+			Images: bySource(rows, req.Sources[build.Key], running[build.Key], past),
 		}
 		found.Offered, found.Withheld = offer(v, ca.From(ctx), req, build)
 		found.Unrelated = req.From != "" && runningImages(v, req.From)[build.Key] == nil
@@ -89,10 +91,16 @@ func candidates(svc *api.ServiceSpec, nodes []*api.Node) []*api.Node {
 }
 
 // bySource returns an image of a source for each platform that has one, sorted by platform. It prefers the running
-// ones, so that an unchanged source replaces no task, and then the one that was pushed last.
-func bySource(rows []*api.Image, source string, running []*api.PlatformImage) (found []*api.Image) {
-	isRunning := func(row *api.Image) bool {
-		return slices.ContainsFunc(running, func(i *api.PlatformImage) bool { return i.Id == row.Id })
+// ones, so that an unchanged source replaces no task. Then come those that weren't rejected, the latest push first.
+func bySource(rows []*api.Image, source string, running []*api.PlatformImage, past verdicts) (found []*api.Image) {
+	rank := func(row *api.Image) int {
+		switch {
+		case slices.ContainsFunc(running, func(i *api.PlatformImage) bool { return i.Id == row.Id }):
+			return 0
+		case past[row.Id] != rejected:
+			return 1
+		}
+		return 2
 	}
 	best := map[string]*api.Image{}
 	for _, row := range rows {
@@ -100,7 +108,7 @@ func bySource(rows []*api.Image, source string, running []*api.PlatformImage) (f
 			continue
 		}
 		other := best[row.Platform]
-		if other == nil || isRunning(row) || !isRunning(other) && row.PushedAt.AsTime().After(other.PushedAt.AsTime()) {
+		if other == nil || cmp.Or(rank(row)-rank(other), other.PushedAt.AsTime().Compare(row.PushedAt.AsTime())) < 0 {
 			best[row.Platform] = row
 		}
 	}

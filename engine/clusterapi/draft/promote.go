@@ -45,16 +45,17 @@ func offer(
 	return offered, withheld
 }
 
-// testedRank is lowest for an image of a stack's stable release, and then for one of a preview's.
+// testedRank is lowest for an image of a stack's stable release, and then for one of a preview's. Others go by their
+// verdict.
 func testedRank(v state.View, row *api.Image) int {
 	stable, images := v.Release(row.Stack, v.Stack(row.Stack).GetStableRelease()).GetSpec(), state.ImageSet{}
 	switch images.Add(stable.GetServices()...); {
-	case !images[row.Id]:
-		return 2
-	case stable.Ttl != nil:
+	case images[row.Id] && stable.Ttl == nil:
+		return 0
+	case images[row.Id]:
 		return 1
 	}
-	return 0
+	return 2 + slices.Index([]verdict{worked, untried, rejected}, verdictsOf(v, row.Stack)[row.Id])
 }
 
 // doubt returns why an image may not be what a build of its source would give a stack, or "". An image's sources are

@@ -1,0 +1,47 @@
+package draft
+
+import (
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// A verdict says how an image fared when a stack last deployed it.
+type verdict int
+
+const (
+	untried  verdict = iota
+	worked           // its release succeeded
+	rejected         // its release failed, or an operator rolled it back
+)
+
+// verdicts are by the id of the image.
+type verdicts map[string]verdict
+
+// verdictsOf returns the verdicts of a stack's kept releases. A failed release only counts against the images that it
+// introduced.
+func verdictsOf(v state.View, stack string) verdicts {
+	all, stable := verdicts{}, state.ImageSet{}
+	for _, r := range v.Releases(stack) {
+		images := state.ImageSet{}
+		switch images.Add(r.GetSpec().GetServices()...); r.Outcome {
+		case "", api.OutcomeSuperseded:
+		case api.OutcomeSucceeded:
+			if isRollback := r.Repeats > 0 || len(r.Origins) > 0; isRollback {
+				for id := range stable {
+					all[id] = rejected
+				}
+			}
+			for id := range images {
+				all[id] = worked
+			}
+			stable = images
+		default:
+			for id := range images {
+				if !stable[id] {
+					all[id] = rejected
+				}
+			}
+		}
+	}
+	return all
+}
