@@ -44,8 +44,8 @@ confirmation; without a terminal, it needs --yes.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			stack, _, _ := strings.Cut(args[0], "/")
 			name := strings.TrimPrefix(args[1], stack+"/")
-			question := fmt.Sprintf("Put volume %s/%s in the trash, and give its tasks, also those of earlier "+
-				"releases, the data of %s?", stack, name, args[0])
+			question := fmt.Sprintf("Put volume %s/%s in the trash, and give its tasks the data of %s, even "+
+				"after a rollback?", stack, name, args[0])
 			if err := cli.Confirm(cmd, yes || !replace, question); err != nil {
 				return err
 			}
