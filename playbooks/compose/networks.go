@@ -1,0 +1,138 @@
+package compose
+
+import "strings"
+
+// networks reads networks and network_mode.
+func (im *importer) networks(s *service, at []string, v any) {
+	if at[len(at)-1] == "network_mode" {
+		im.networkMode(s, at, im.fixed(at, v))
+		return
+	}
+	all, ok := v.(map[string]any)
+	if !ok {
+		all = map[string]any{}
+		for _, x := range listOf(v) {
+			all[im.fixed(at, x)] = nil
+		}
+	}
+	for _, name := range im.sorted(at, all) {
+		here := below(at, name)
+		for key, v := range im.each(here, all[name]) {
+			if key != "aliases" {
+				im.forgotten(below(here, key), v)
+			}
+		}
+		if name == "default" && len(all) == 1 {
+			im.defaultNetwork(s)
+			return
+		}
+		s.lists["networks"] = append(s.lists["networks"], part{value: im.network(name), at: im.place(here)})
+	}
+}
+
+// defaultNetwork attaches a service without networks of its own, if the project says more about the default one.
+func (im *importer) defaultNetwork(s *service) {
+	path := []string{"networks", "default"}
+	definition, _ := im.defined(path).(map[string]any)
+	for _, key := range []string{"external", "internal", "attachable", "ipam", "labels"} {
+		if !unset(definition[key]) {
+			s.lists["networks"] = append(s.lists["networks"], part{value: im.network("default"), at: im.place(path)})
+			return
+		}
+	}
+	if key := "notes on the default network"; im.objects[key] == nil {
+		im.objects[key] = &object{}
+		for range im.each(path, definition) { // it makes notes of what has no counterpart
+		}
+		im.ownName(path)
+	}
+}
+
+// ownName makes a note if the project gives one of its networks a name in Docker, by which others can join it.
+func (im *importer) ownName(root []string) {
+	definition, _ := im.defined(root).(map[string]any)
+	if name, _ := im.vars.resolve(scalar(definition["name"])); name != "" {
+		im.note(below(root, "name"), "other projects can't join the network as %s: set attachable: true, and use the "+
+			"name %s/%s there", name, im.stack(), objectName(root[1]))
+	}
+}
+
+func (im *importer) networkMode(s *service, at []string, name string) {
+	of, isService := strings.CutPrefix(name, "service:")
+	switch {
+	case isService && im.byName[of] != nil && of != s.name:
+	case isService:
+		im.problem(at, "%s shares the network of %q, which isn't in the project", s.name, of)
+	case name == "host", name == "none":
+		key := "network mode " + name
+		if im.objects[key] == nil {
+			im.objects[key] = &object{at: im.place(at)}
+			im.declare(im.objects[key], name+"_network", "network",
+				fn("network", text(name)).with("external", word("True")))
+		}
+		s.lists["networks"] = append(s.lists["networks"], part{value: im.objects[key].node(), at: im.place(at)})
+	case name == "bridge", name == "default":
+		im.note(at, "network_mode %s is left out: the service joins the stack's default network", name)
+	default:
+		im.todo(at, "network_mode %q: join a network of the stack", name)
+	}
+}
+
+// network returns the variable of a network.
+func (im *importer) network(name string) node {
+	if o := im.objects["network "+name]; o != nil {
+		return o.node()
+	}
+	root := []string{"networks", name}
+	definition := im.defined(root)
+	external, as := im.external(definition, name)
+	if !external {
+		as = text(objectName(name))
+		im.ownName(root)
+	}
+	o := &object{at: im.place(root)}
+	im.objects["network "+name] = o
+	c := fn("network", as)
+	for key, v := range im.each(root, definition) {
+		here := below(root, key)
+		switch key {
+		case "external":
+			c.with(key, boolean(external))
+		case "internal":
+			if !external {
+				c.with(key, im.bool(here, v))
+			}
+		case "attachable":
+			if !external {
+				c.with("shared", im.bool(here, v))
+			}
+		case "labels":
+			c.with(key, im.dict(here, v))
+		case "ipam":
+			im.subnet(c, here, v)
+		case "name":
+		default:
+			im.forgotten(here, v)
+		}
+	}
+	im.declare(o, name, "network", c)
+	return o.node()
+}
+
+func (im *importer) subnet(c *call, at []string, v any) {
+	for key, v := range im.each(at, v) {
+		if key != "config" {
+			continue
+		}
+		for _, x := range listOf(v) {
+			for key, v := range im.each(below(at, "config"), x) {
+				subnet := im.fixed(below(at, key), v)
+				if strings.Contains(subnet, ":") {
+					im.note(at, "the subnet %s is left out: networks have IPv4", subnet)
+				} else if len(c.parts) == 0 || c.parts[len(c.parts)-1].name != "subnet" {
+					c.with("subnet", text(subnet))
+				}
+			}
+		}
+	}
+}
