@@ -13,19 +13,9 @@ import (
 // This file translates the named contexts, SSH access and caches of builds. 0.1.0 left caches out, and didn't build an
 // image that needs one of the others.
 
-// BuildOptionsSet is the command set since which engines can evaluate them.
-const BuildOptionsSet = 12
-
 const notBuilt = "orch doesn't build the image, but runs the one from `docker compose build`"
 
 func hasContextsOrSSH(b *api.BuildSpec) bool { return len(b.GetContexts())+len(b.GetSsh()) > 0 }
-
-// NeedsNewEngines reports whether a stack's builds need BuildOptionsSet.
-func NeedsNewEngines(stack *api.StackSpec) bool {
-	return slices.ContainsFunc(spec.Builds(stack), func(b *spec.Build) bool {
-		return hasContextsOrSSH(b.Spec) || len(b.Spec.CacheFrom)+len(b.Spec.CacheTo) > 0
-	})
-}
 
 // FindUnbuilt sets Unbuilt for a first import. next is the result of one without a target.
 func (t *Target) FindUnbuilt(next *api.StackSpec) {

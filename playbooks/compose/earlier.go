@@ -17,8 +17,10 @@ import (
 // earlierLabel is the label of a stack that lists the services in Target.Earlier.
 const earlierLabel = "compose.earlier"
 
-// FindEarlier sets Earlier and Untouched for a first import. releases are the ones that the cluster keeps for Stack.
+// FindEarlier sets Earlier, Untouched, Released and Unchanged for a first import. releases are the ones that the cluster
+// keeps for Stack.
 func (t *Target) FindEarlier(releases []*api.Release) {
+	t.findReleased()
 	if labels := t.Stack.GetLabels(); labels[projectLabel] != "" {
 		t.Earlier = strings.Fields(labels[earlierLabel])
 		return
@@ -39,23 +41,37 @@ func isFromFile(s *api.StackSpec) bool {
 	return strings.HasSuffix(file, ".yml") || strings.HasSuffix(file, ".yaml")
 }
 
-// DropChanged takes the result of the first import, and removes the services from Earlier and Unbuilt whose tasks it
+// Deferred counts the services and stacks that keep an older translation.
+func (t *Target) Deferred() int {
+	n := len(t.Earlier) + len(t.Unbuilt) + len(t.Released)
+	for _, whole := range []bool{t.Untouched, t.Unchanged} {
+		if whole {
+			n++
+		}
+	}
+	return n
+}
+
+// DropChanged takes the result of the first import, and ends the older translations of the services whose tasks it
 // would replace anyway. It reports whether the target has changed, so that the project has to be imported again.
 func (t *Target) DropChanged(next *api.StackSpec) bool {
-	count, wasUntouched := len(t.Earlier)+len(t.Unbuilt), t.Untouched
-	if count == 0 {
+	before := t.Deferred()
+	if before == 0 {
 		return false
 	}
 	old := asDeclared(t.Stack, next)
 	next = asDeclared(next, next)
 	isChanged := func(name string) bool {
 		name, _, _ = strings.Cut(name, "/") // a sidecar changes with its service
-		was, is := spec.Find(old.Services, name), spec.Find(next.Services, name)
-		return was == nil || is == nil || spec.Version(was.Task) != spec.Version(is.Task)
+		return !hasSameTasks(old, next, name)
 	}
-	t.Earlier, t.Unbuilt = slices.DeleteFunc(t.Earlier, isChanged), slices.DeleteFunc(t.Unbuilt, isChanged)
-	t.Untouched = t.Untouched && len(spec.Changes(old, next)) == 0
-	return len(t.Earlier)+len(t.Unbuilt) != count || t.Untouched != wasUntouched
+	for _, names := range []*[]string{&t.Earlier, &t.Unbuilt, &t.Released} {
+		*names = slices.DeleteFunc(*names, isChanged)
+	}
+	if len(spec.Changes(old, next)) > 0 {
+		t.Untouched, t.Unchanged = false, false
+	}
+	return t.Deferred() != before
 }
 
 // asDeclared returns a stack without what the cluster would fill into evaluated.

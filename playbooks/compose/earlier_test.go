@@ -49,8 +49,6 @@ func TestABuildWithSSHStaysUnbuiltUntilItsServiceChanges(t *testing.T) {
 		return r.Spec
 	}
 	deployed, fresh := evaluate("one", compose.Target{OldEngines: true}), evaluate("one", compose.Target{})
-	require.False(t, compose.NeedsNewEngines(deployed))
-	require.True(t, compose.NeedsNewEngines(fresh))
 	require.Equal(t, spec.BuildKey(deployed.Services[1].Task.Build), spec.BuildKey(fresh.Services[1].Task.Build))
 
 	target := compose.Target{Stack: deployed}

@@ -68,7 +68,7 @@ func evaluateFor(
 		}
 	}
 	next := r.Spec
-	if keep && len(t.Earlier)+len(t.Unbuilt) > 0 {
+	if keep && t.Deferred() > 0 {
 		if next, _, err = evaluateKept(cmd.Context(), client, r.Result); err != nil {
 			return nil, err
 		}
@@ -97,13 +97,11 @@ func composeTarget(ctx context.Context, client clients.Cluster, r *language.Eval
 			return t, err
 		}
 	}
-	if compose.NeedsNewEngines(r.Spec) {
-		info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
-		if err != nil {
-			return t, err
-		}
-		t.OldEngines = info.Msg.Cluster.GetVersion() < compose.BuildOptionsSet
+	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+	if err != nil {
+		return t, err
 	}
+	t.OldEngines = info.Msg.Cluster.GetVersion() < compose.CorrectedSet
 	volumes, err := client.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{Stack: r.Spec.Name}))
 	if err == nil {
 		t.Volumes = compose.VolumeUsers(volumes.Msg.Volumes)
