@@ -3200,7 +3200,10 @@ type ImageQuery struct {
 	Unmetered bool   `protobuf:"varint,4,opt,name=unmetered,proto3" json:"unmetered,omitempty"`
 	Stack     string `protobuf:"bytes,5,opt,name=stack,proto3" json:"stack,omitempty"` // for messages
 	// The stack's login for the image's registry, as the node may have no task of the stack yet, and so can't ask for it.
-	Credential    *RegistryCredential `protobuf:"bytes,6,opt,name=credential,proto3" json:"credential,omitempty"`
+	Credential *RegistryCredential `protobuf:"bytes,6,opt,name=credential,proto3" json:"credential,omitempty"`
+	// Instead of resolving the image, which may then have a digest, report what it declares. Unless local_only is set, a
+	// node that lacks it reads that from the registry, which counts as a pull. Older agents resolve it.
+	Describe      bool `protobuf:"varint,7,opt,name=describe,proto3" json:"describe,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3277,6 +3280,13 @@ func (x *ImageQuery) GetCredential() *RegistryCredential {
 	return nil
 }
 
+func (x *ImageQuery) GetDescribe() bool {
+	if x != nil {
+		return x.Describe
+	}
+	return false
+}
+
 type ImageDigest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Digest  string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`   // sha256:...; empty: unknown
@@ -3284,8 +3294,10 @@ type ImageDigest struct {
 	Problem string                 `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"` // why the registry lookup failed; `digest`, if set, is the local image's
 	// What the image declares. Both are empty if the node doesn't have it.
 	Health        *HealthCheck `protobuf:"bytes,4,opt,name=health,proto3" json:"health,omitempty"`
-	Volumes       []string     `protobuf:"bytes,5,rep,name=volumes,proto3" json:"volumes,omitempty"` // paths
-	Metered       string       `protobuf:"bytes,6,opt,name=metered,proto3" json:"metered,omitempty"` // why the lookup was made through Docker, which costs a pull; empty: it wasn't
+	Volumes       []string     `protobuf:"bytes,5,rep,name=volumes,proto3" json:"volumes,omitempty"`      // paths
+	Metered       string       `protobuf:"bytes,6,opt,name=metered,proto3" json:"metered,omitempty"`      // why the lookup was made through Docker, which costs a pull; empty: it wasn't
+	Described     bool         `protobuf:"varint,7,opt,name=described,proto3" json:"described,omitempty"` // `volumes` is known, even if it is empty
+	Absent        bool         `protobuf:"varint,8,opt,name=absent,proto3" json:"absent,omitempty"`       // the registry has said that it doesn't have the image
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3360,6 +3372,20 @@ func (x *ImageDigest) GetMetered() string {
 		return x.Metered
 	}
 	return ""
+}
+
+func (x *ImageDigest) GetDescribed() bool {
+	if x != nil {
+		return x.Described
+	}
+	return false
+}
+
+func (x *ImageDigest) GetAbsent() bool {
+	if x != nil {
+		return x.Absent
+	}
+	return false
 }
 
 // TrafficQuery counts the traffic from a node's ingress to one version of a service.
@@ -5503,7 +5529,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04load\x18\x06 \x03(\tB\x04\x88\xb5\x18\vR\x04load\x12@\n" +
 	"\vjob_timeout\x18\a \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\n" +
 	"jobTimeout\x12)\n" +
-	"\rloader_volume\x18\b \x01(\tB\x04\x88\xb5\x18\fR\floaderVolume\"\xde\x01\n" +
+	"\rloader_volume\x18\b \x01(\tB\x04\x88\xb5\x18\fR\floaderVolume\"\x80\x02\n" +
 	"\n" +
 	"ImageQuery\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x12\n" +
@@ -5514,14 +5540,17 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05stack\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x05stack\x12A\n" +
 	"\n" +
 	"credential\x18\x06 \x01(\v2\x1b.orch.v1.RegistryCredentialB\x04\x88\xb5\x18\vR\n" +
-	"credential\"\xc9\x01\n" +
+	"credential\x12 \n" +
+	"\bdescribe\x18\a \x01(\bB\x04\x88\xb5\x18\fR\bdescribe\"\x8b\x02\n" +
 	"\vImageDigest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12\x18\n" +
 	"\aproblem\x18\x03 \x01(\tR\aproblem\x122\n" +
 	"\x06health\x18\x04 \x01(\v2\x14.orch.v1.HealthCheckB\x04\x88\xb5\x18\x06R\x06health\x12\x1e\n" +
 	"\avolumes\x18\x05 \x03(\tB\x04\x88\xb5\x18\x06R\avolumes\x12\x1e\n" +
-	"\ametered\x18\x06 \x01(\tB\x04\x88\xb5\x18\vR\ametered\"\x97\x01\n" +
+	"\ametered\x18\x06 \x01(\tB\x04\x88\xb5\x18\vR\ametered\x12\"\n" +
+	"\tdescribed\x18\a \x01(\bB\x04\x88\xb5\x18\fR\tdescribed\x12\x1c\n" +
+	"\x06absent\x18\b \x01(\bB\x04\x88\xb5\x18\fR\x06absent\"\x97\x01\n" +
 	"\fTrafficQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x121\n" +

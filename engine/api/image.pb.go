@@ -426,6 +426,7 @@ type FindImagesRequest struct {
 	Spec          *StackSpec             `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`                                                                                 // as evaluated by the caller; it may leave out the contents of configs
 	Sources       map[string]string      `protobuf:"bytes,2,rep,name=sources,proto3" json:"sources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in Image, by the key of a build; a build without one finds no images
 	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`                                                                                 // the only stack whose images are offered, whoever has pushed them; empty: any
+	LookUp        bool                   `protobuf:"varint,4,opt,name=look_up,json=lookUp,proto3" json:"look_up,omitempty"`                                                              // also look for the images that the stack's services name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -481,9 +482,17 @@ func (x *FindImagesRequest) GetFrom() string {
 	return ""
 }
 
+func (x *FindImagesRequest) GetLookUp() bool {
+	if x != nil {
+		return x.LookUp
+	}
+	return false
+}
+
 type FindImagesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Builds        []*FoundImages         `protobuf:"bytes,1,rep,name=builds,proto3" json:"builds,omitempty"` // one for each build of the stack
+	Builds        []*FoundImages         `protobuf:"bytes,1,rep,name=builds,proto3" json:"builds,omitempty"`   // one for each build of the stack
+	Lookups       []*ImageLookup         `protobuf:"bytes,2,rep,name=lookups,proto3" json:"lookups,omitempty"` // with look_up: one for each name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -525,6 +534,74 @@ func (x *FindImagesResponse) GetBuilds() []*FoundImages {
 	return nil
 }
 
+func (x *FindImagesResponse) GetLookups() []*ImageLookup {
+	if x != nil {
+		return x.Lookups
+	}
+	return nil
+}
+
+// ImageLookup says whether the nodes or a registry have an image.
+type ImageLookup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Image         string                 `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
+	Problem       string                 `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"` // why it wasn't found; empty: it was, or no node could be asked
+	Absent        bool                   `protobuf:"varint,3,opt,name=absent,proto3" json:"absent,omitempty"`  // it is known not to exist, as opposed to being out of reach
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageLookup) Reset() {
+	*x = ImageLookup{}
+	mi := &file_engine_api_image_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageLookup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageLookup) ProtoMessage() {}
+
+func (x *ImageLookup) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_image_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageLookup.ProtoReflect.Descriptor instead.
+func (*ImageLookup) Descriptor() ([]byte, []int) {
+	return file_engine_api_image_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ImageLookup) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+func (x *ImageLookup) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *ImageLookup) GetAbsent() bool {
+	if x != nil {
+		return x.Absent
+	}
+	return false
+}
+
 // FoundImages is what a build needs, and what the stack has for its source.
 type FoundImages struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -544,7 +621,7 @@ type FoundImages struct {
 
 func (x *FoundImages) Reset() {
 	*x = FoundImages{}
-	mi := &file_engine_api_image_proto_msgTypes[8]
+	mi := &file_engine_api_image_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -556,7 +633,7 @@ func (x *FoundImages) String() string {
 func (*FoundImages) ProtoMessage() {}
 
 func (x *FoundImages) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[8]
+	mi := &file_engine_api_image_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -569,7 +646,7 @@ func (x *FoundImages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundImages.ProtoReflect.Descriptor instead.
 func (*FoundImages) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FoundImages) GetKey() string {
@@ -628,7 +705,7 @@ type BuiltImages struct {
 
 func (x *BuiltImages) Reset() {
 	*x = BuiltImages{}
-	mi := &file_engine_api_image_proto_msgTypes[9]
+	mi := &file_engine_api_image_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -640,7 +717,7 @@ func (x *BuiltImages) String() string {
 func (*BuiltImages) ProtoMessage() {}
 
 func (x *BuiltImages) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[9]
+	mi := &file_engine_api_image_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -653,7 +730,7 @@ func (x *BuiltImages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltImages.ProtoReflect.Descriptor instead.
 func (*BuiltImages) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BuiltImages) GetKey() string {
@@ -695,7 +772,7 @@ type BeginPushRequest struct {
 
 func (x *BeginPushRequest) Reset() {
 	*x = BeginPushRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[10]
+	mi := &file_engine_api_image_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +784,7 @@ func (x *BeginPushRequest) String() string {
 func (*BeginPushRequest) ProtoMessage() {}
 
 func (x *BeginPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[10]
+	mi := &file_engine_api_image_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +797,7 @@ func (x *BeginPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginPushRequest.ProtoReflect.Descriptor instead.
 func (*BeginPushRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BeginPushRequest) GetStack() string {
@@ -746,7 +823,7 @@ type BeginPushResponse struct {
 
 func (x *BeginPushResponse) Reset() {
 	*x = BeginPushResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[11]
+	mi := &file_engine_api_image_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +835,7 @@ func (x *BeginPushResponse) String() string {
 func (*BeginPushResponse) ProtoMessage() {}
 
 func (x *BeginPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[11]
+	mi := &file_engine_api_image_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +848,7 @@ func (x *BeginPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginPushResponse.ProtoReflect.Descriptor instead.
 func (*BeginPushResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BeginPushResponse) GetMissing() []string {
@@ -796,7 +873,7 @@ type PushLayerRequest struct {
 
 func (x *PushLayerRequest) Reset() {
 	*x = PushLayerRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[12]
+	mi := &file_engine_api_image_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +885,7 @@ func (x *PushLayerRequest) String() string {
 func (*PushLayerRequest) ProtoMessage() {}
 
 func (x *PushLayerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[12]
+	mi := &file_engine_api_image_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +898,7 @@ func (x *PushLayerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushLayerRequest.ProtoReflect.Descriptor instead.
 func (*PushLayerRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PushLayerRequest) GetKind() isPushLayerRequest_Kind {
@@ -876,7 +953,7 @@ type PushLayerResponse struct {
 
 func (x *PushLayerResponse) Reset() {
 	*x = PushLayerResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[13]
+	mi := &file_engine_api_image_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +965,7 @@ func (x *PushLayerResponse) String() string {
 func (*PushLayerResponse) ProtoMessage() {}
 
 func (x *PushLayerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[13]
+	mi := &file_engine_api_image_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +978,7 @@ func (x *PushLayerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushLayerResponse.ProtoReflect.Descriptor instead.
 func (*PushLayerResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PushLayerResponse) GetOffset() uint64 {
@@ -931,7 +1008,7 @@ type CommitImageRequest struct {
 
 func (x *CommitImageRequest) Reset() {
 	*x = CommitImageRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[14]
+	mi := &file_engine_api_image_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1020,7 @@ func (x *CommitImageRequest) String() string {
 func (*CommitImageRequest) ProtoMessage() {}
 
 func (x *CommitImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[14]
+	mi := &file_engine_api_image_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1033,7 @@ func (x *CommitImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitImageRequest.ProtoReflect.Descriptor instead.
 func (*CommitImageRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CommitImageRequest) GetStack() string {
@@ -1000,7 +1077,7 @@ type CommitImageResponse struct {
 
 func (x *CommitImageResponse) Reset() {
 	*x = CommitImageResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[15]
+	mi := &file_engine_api_image_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1089,7 @@ func (x *CommitImageResponse) String() string {
 func (*CommitImageResponse) ProtoMessage() {}
 
 func (x *CommitImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[15]
+	mi := &file_engine_api_image_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1102,7 @@ func (x *CommitImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitImageResponse.ProtoReflect.Descriptor instead.
 func (*CommitImageResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CommitImageResponse) GetSynced() uint32 {
@@ -1065,7 +1142,7 @@ type DescribeImageRequest struct {
 
 func (x *DescribeImageRequest) Reset() {
 	*x = DescribeImageRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[16]
+	mi := &file_engine_api_image_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1154,7 @@ func (x *DescribeImageRequest) String() string {
 func (*DescribeImageRequest) ProtoMessage() {}
 
 func (x *DescribeImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[16]
+	mi := &file_engine_api_image_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1167,7 @@ func (x *DescribeImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeImageRequest.ProtoReflect.Descriptor instead.
 func (*DescribeImageRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeImageRequest) GetImage() *ImageRef {
@@ -1109,7 +1186,7 @@ type DescribeImageResponse struct {
 
 func (x *DescribeImageResponse) Reset() {
 	*x = DescribeImageResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[17]
+	mi := &file_engine_api_image_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1198,7 @@ func (x *DescribeImageResponse) String() string {
 func (*DescribeImageResponse) ProtoMessage() {}
 
 func (x *DescribeImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[17]
+	mi := &file_engine_api_image_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1211,7 @@ func (x *DescribeImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeImageResponse.ProtoReflect.Descriptor instead.
 func (*DescribeImageResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DescribeImageResponse) GetImage() *Image {
@@ -1155,7 +1232,7 @@ type FetchLayerRequest struct {
 
 func (x *FetchLayerRequest) Reset() {
 	*x = FetchLayerRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[18]
+	mi := &file_engine_api_image_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1244,7 @@ func (x *FetchLayerRequest) String() string {
 func (*FetchLayerRequest) ProtoMessage() {}
 
 func (x *FetchLayerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[18]
+	mi := &file_engine_api_image_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1257,7 @@ func (x *FetchLayerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchLayerRequest.ProtoReflect.Descriptor instead.
 func (*FetchLayerRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FetchLayerRequest) GetDiffId() string {
@@ -1206,7 +1283,7 @@ type CheckLayersRequest struct {
 
 func (x *CheckLayersRequest) Reset() {
 	*x = CheckLayersRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[19]
+	mi := &file_engine_api_image_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1218,7 +1295,7 @@ func (x *CheckLayersRequest) String() string {
 func (*CheckLayersRequest) ProtoMessage() {}
 
 func (x *CheckLayersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[19]
+	mi := &file_engine_api_image_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1231,7 +1308,7 @@ func (x *CheckLayersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckLayersRequest.ProtoReflect.Descriptor instead.
 func (*CheckLayersRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CheckLayersRequest) GetDiffIds() []string {
@@ -1251,7 +1328,7 @@ type CheckLayersResponse struct {
 
 func (x *CheckLayersResponse) Reset() {
 	*x = CheckLayersResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[20]
+	mi := &file_engine_api_image_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1340,7 @@ func (x *CheckLayersResponse) String() string {
 func (*CheckLayersResponse) ProtoMessage() {}
 
 func (x *CheckLayersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[20]
+	mi := &file_engine_api_image_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1353,7 @@ func (x *CheckLayersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckLayersResponse.ProtoReflect.Descriptor instead.
 func (*CheckLayersResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CheckLayersResponse) GetHeld() []*Layer {
@@ -1302,7 +1379,7 @@ type SyncLayersRequest struct {
 
 func (x *SyncLayersRequest) Reset() {
 	*x = SyncLayersRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[21]
+	mi := &file_engine_api_image_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1391,7 @@ func (x *SyncLayersRequest) String() string {
 func (*SyncLayersRequest) ProtoMessage() {}
 
 func (x *SyncLayersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[21]
+	mi := &file_engine_api_image_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1404,7 @@ func (x *SyncLayersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncLayersRequest.ProtoReflect.Descriptor instead.
 func (*SyncLayersRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SyncLayersRequest) GetLayers() []*Layer {
@@ -1346,7 +1423,7 @@ type SyncLayersResponse struct {
 
 func (x *SyncLayersResponse) Reset() {
 	*x = SyncLayersResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[22]
+	mi := &file_engine_api_image_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1435,7 @@ func (x *SyncLayersResponse) String() string {
 func (*SyncLayersResponse) ProtoMessage() {}
 
 func (x *SyncLayersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[22]
+	mi := &file_engine_api_image_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1448,7 @@ func (x *SyncLayersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncLayersResponse.ProtoReflect.Descriptor instead.
 func (*SyncLayersResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SyncLayersResponse) GetFetched() uint64 {
@@ -1389,7 +1466,7 @@ type ListKeptImagesRequest struct {
 
 func (x *ListKeptImagesRequest) Reset() {
 	*x = ListKeptImagesRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[23]
+	mi := &file_engine_api_image_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1401,7 +1478,7 @@ func (x *ListKeptImagesRequest) String() string {
 func (*ListKeptImagesRequest) ProtoMessage() {}
 
 func (x *ListKeptImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[23]
+	mi := &file_engine_api_image_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1414,7 +1491,7 @@ func (x *ListKeptImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeptImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListKeptImagesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{24}
 }
 
 type ListKeptImagesResponse struct {
@@ -1427,7 +1504,7 @@ type ListKeptImagesResponse struct {
 
 func (x *ListKeptImagesResponse) Reset() {
 	*x = ListKeptImagesResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[24]
+	mi := &file_engine_api_image_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1439,7 +1516,7 @@ func (x *ListKeptImagesResponse) String() string {
 func (*ListKeptImagesResponse) ProtoMessage() {}
 
 func (x *ListKeptImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[24]
+	mi := &file_engine_api_image_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1452,7 +1529,7 @@ func (x *ListKeptImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeptImagesResponse.ProtoReflect.Descriptor instead.
 func (*ListKeptImagesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListKeptImagesResponse) GetIds() []string {
@@ -1479,7 +1556,7 @@ type PrefetchQuery struct {
 
 func (x *PrefetchQuery) Reset() {
 	*x = PrefetchQuery{}
-	mi := &file_engine_api_image_proto_msgTypes[25]
+	mi := &file_engine_api_image_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1568,7 @@ func (x *PrefetchQuery) String() string {
 func (*PrefetchQuery) ProtoMessage() {}
 
 func (x *PrefetchQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[25]
+	mi := &file_engine_api_image_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1581,7 @@ func (x *PrefetchQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefetchQuery.ProtoReflect.Descriptor instead.
 func (*PrefetchQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PrefetchQuery) GetImages() []*ImageRef {
@@ -1527,7 +1604,7 @@ type SupplyQuery struct {
 
 func (x *SupplyQuery) Reset() {
 	*x = SupplyQuery{}
-	mi := &file_engine_api_image_proto_msgTypes[26]
+	mi := &file_engine_api_image_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1539,7 +1616,7 @@ func (x *SupplyQuery) String() string {
 func (*SupplyQuery) ProtoMessage() {}
 
 func (x *SupplyQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[26]
+	mi := &file_engine_api_image_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1552,7 +1629,7 @@ func (x *SupplyQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SupplyQuery.ProtoReflect.Descriptor instead.
 func (*SupplyQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SupplyQuery) GetImage() *Image {
@@ -1586,7 +1663,7 @@ type NodeImagesQuery struct {
 
 func (x *NodeImagesQuery) Reset() {
 	*x = NodeImagesQuery{}
-	mi := &file_engine_api_image_proto_msgTypes[27]
+	mi := &file_engine_api_image_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1675,7 @@ func (x *NodeImagesQuery) String() string {
 func (*NodeImagesQuery) ProtoMessage() {}
 
 func (x *NodeImagesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[27]
+	mi := &file_engine_api_image_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1688,7 @@ func (x *NodeImagesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeImagesQuery.ProtoReflect.Descriptor instead.
 func (*NodeImagesQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NodeImagesQuery) GetRemove() []string {
@@ -1637,7 +1714,7 @@ type NodeImage struct {
 
 func (x *NodeImage) Reset() {
 	*x = NodeImage{}
-	mi := &file_engine_api_image_proto_msgTypes[28]
+	mi := &file_engine_api_image_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +1726,7 @@ func (x *NodeImage) String() string {
 func (*NodeImage) ProtoMessage() {}
 
 func (x *NodeImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[28]
+	mi := &file_engine_api_image_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,7 +1739,7 @@ func (x *NodeImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeImage.ProtoReflect.Descriptor instead.
 func (*NodeImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *NodeImage) GetKey() string {
@@ -1723,7 +1800,7 @@ type ListImagesRequest struct {
 
 func (x *ListImagesRequest) Reset() {
 	*x = ListImagesRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[29]
+	mi := &file_engine_api_image_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1812,7 @@ func (x *ListImagesRequest) String() string {
 func (*ListImagesRequest) ProtoMessage() {}
 
 func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[29]
+	mi := &file_engine_api_image_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1825,7 @@ func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListImagesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListImagesRequest) GetStack() string {
@@ -1770,7 +1847,7 @@ type ListImagesResponse struct {
 
 func (x *ListImagesResponse) Reset() {
 	*x = ListImagesResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[30]
+	mi := &file_engine_api_image_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1859,7 @@ func (x *ListImagesResponse) String() string {
 func (*ListImagesResponse) ProtoMessage() {}
 
 func (x *ListImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[30]
+	mi := &file_engine_api_image_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1872,7 @@ func (x *ListImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesResponse.ProtoReflect.Descriptor instead.
 func (*ListImagesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListImagesResponse) GetImages() []*ListedImage {
@@ -1841,7 +1918,7 @@ type ListedImage struct {
 
 func (x *ListedImage) Reset() {
 	*x = ListedImage{}
-	mi := &file_engine_api_image_proto_msgTypes[31]
+	mi := &file_engine_api_image_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1853,7 +1930,7 @@ func (x *ListedImage) String() string {
 func (*ListedImage) ProtoMessage() {}
 
 func (x *ListedImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[31]
+	mi := &file_engine_api_image_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1866,7 +1943,7 @@ func (x *ListedImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedImage.ProtoReflect.Descriptor instead.
 func (*ListedImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListedImage) GetImage() *Image {
@@ -1923,7 +2000,7 @@ type ImagePrune struct {
 
 func (x *ImagePrune) Reset() {
 	*x = ImagePrune{}
-	mi := &file_engine_api_image_proto_msgTypes[32]
+	mi := &file_engine_api_image_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +2012,7 @@ func (x *ImagePrune) String() string {
 func (*ImagePrune) ProtoMessage() {}
 
 func (x *ImagePrune) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[32]
+	mi := &file_engine_api_image_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2025,7 @@ func (x *ImagePrune) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagePrune.ProtoReflect.Descriptor instead.
 func (*ImagePrune) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ImagePrune) GetStored() []*Image {
@@ -1980,7 +2057,7 @@ type PlanImagePruneRequest struct {
 
 func (x *PlanImagePruneRequest) Reset() {
 	*x = PlanImagePruneRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[33]
+	mi := &file_engine_api_image_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2069,7 @@ func (x *PlanImagePruneRequest) String() string {
 func (*PlanImagePruneRequest) ProtoMessage() {}
 
 func (x *PlanImagePruneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[33]
+	mi := &file_engine_api_image_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2082,7 @@ func (x *PlanImagePruneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanImagePruneRequest.ProtoReflect.Descriptor instead.
 func (*PlanImagePruneRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{34}
 }
 
 type PlanImagePruneResponse struct {
@@ -2017,7 +2094,7 @@ type PlanImagePruneResponse struct {
 
 func (x *PlanImagePruneResponse) Reset() {
 	*x = PlanImagePruneResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[34]
+	mi := &file_engine_api_image_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2029,7 +2106,7 @@ func (x *PlanImagePruneResponse) String() string {
 func (*PlanImagePruneResponse) ProtoMessage() {}
 
 func (x *PlanImagePruneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[34]
+	mi := &file_engine_api_image_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2042,7 +2119,7 @@ func (x *PlanImagePruneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanImagePruneResponse.ProtoReflect.Descriptor instead.
 func (*PlanImagePruneResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PlanImagePruneResponse) GetPrune() *ImagePrune {
@@ -2063,7 +2140,7 @@ type PruneImagesRequest struct {
 
 func (x *PruneImagesRequest) Reset() {
 	*x = PruneImagesRequest{}
-	mi := &file_engine_api_image_proto_msgTypes[35]
+	mi := &file_engine_api_image_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2152,7 @@ func (x *PruneImagesRequest) String() string {
 func (*PruneImagesRequest) ProtoMessage() {}
 
 func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[35]
+	mi := &file_engine_api_image_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2165,7 @@ func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesRequest.ProtoReflect.Descriptor instead.
 func (*PruneImagesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PruneImagesRequest) GetPrune() *ImagePrune {
@@ -2114,7 +2191,7 @@ type PruneImagesResponse struct {
 
 func (x *PruneImagesResponse) Reset() {
 	*x = PruneImagesResponse{}
-	mi := &file_engine_api_image_proto_msgTypes[36]
+	mi := &file_engine_api_image_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +2203,7 @@ func (x *PruneImagesResponse) String() string {
 func (*PruneImagesResponse) ProtoMessage() {}
 
 func (x *PruneImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_image_proto_msgTypes[36]
+	mi := &file_engine_api_image_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +2216,7 @@ func (x *PruneImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesResponse.ProtoReflect.Descriptor instead.
 func (*PruneImagesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_image_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_image_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PruneImagesResponse) GetRemoved() *ImagePrune {
@@ -2183,16 +2260,22 @@ const file_engine_api_image_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\"\"\n" +
 	"\n" +
 	"LayerChunk\x12\x14\n" +
-	"\x05frame\x18\x01 \x01(\fR\x05frame\"\xce\x01\n" +
+	"\x05frame\x18\x01 \x01(\fR\x05frame\"\xe7\x01\n" +
 	"\x11FindImagesRequest\x12&\n" +
 	"\x04spec\x18\x01 \x01(\v2\x12.orch.v1.StackSpecR\x04spec\x12A\n" +
 	"\asources\x18\x02 \x03(\v2'.orch.v1.FindImagesRequest.SourcesEntryR\asources\x12\x12\n" +
-	"\x04from\x18\x03 \x01(\tR\x04from\x1a:\n" +
+	"\x04from\x18\x03 \x01(\tR\x04from\x12\x17\n" +
+	"\alook_up\x18\x04 \x01(\bR\x06lookUp\x1a:\n" +
 	"\fSourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"B\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"r\n" +
 	"\x12FindImagesResponse\x12,\n" +
-	"\x06builds\x18\x01 \x03(\v2\x14.orch.v1.FoundImagesR\x06builds\"\xc9\x01\n" +
+	"\x06builds\x18\x01 \x03(\v2\x14.orch.v1.FoundImagesR\x06builds\x12.\n" +
+	"\alookups\x18\x02 \x03(\v2\x14.orch.v1.ImageLookupR\alookups\"U\n" +
+	"\vImageLookup\x12\x14\n" +
+	"\x05image\x18\x01 \x01(\tR\x05image\x12\x18\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x16\n" +
+	"\x06absent\x18\x03 \x01(\bR\x06absent\"\xc9\x01\n" +
 	"\vFoundImages\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1c\n" +
 	"\tplatforms\x18\x02 \x03(\tR\tplatforms\x12&\n" +
@@ -2313,7 +2396,7 @@ func file_engine_api_image_proto_rawDescGZIP() []byte {
 	return file_engine_api_image_proto_rawDescData
 }
 
-var file_engine_api_image_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_engine_api_image_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_engine_api_image_proto_goTypes = []any{
 	(*Image)(nil),                         // 0: orch.v1.Image
 	(*ImagePusher)(nil),                   // 1: orch.v1.ImagePusher
@@ -2323,92 +2406,94 @@ var file_engine_api_image_proto_goTypes = []any{
 	(*LayerChunk)(nil),                    // 5: orch.v1.LayerChunk
 	(*FindImagesRequest)(nil),             // 6: orch.v1.FindImagesRequest
 	(*FindImagesResponse)(nil),            // 7: orch.v1.FindImagesResponse
-	(*FoundImages)(nil),                   // 8: orch.v1.FoundImages
-	(*BuiltImages)(nil),                   // 9: orch.v1.BuiltImages
-	(*BeginPushRequest)(nil),              // 10: orch.v1.BeginPushRequest
-	(*BeginPushResponse)(nil),             // 11: orch.v1.BeginPushResponse
-	(*PushLayerRequest)(nil),              // 12: orch.v1.PushLayerRequest
-	(*PushLayerResponse)(nil),             // 13: orch.v1.PushLayerResponse
-	(*CommitImageRequest)(nil),            // 14: orch.v1.CommitImageRequest
-	(*CommitImageResponse)(nil),           // 15: orch.v1.CommitImageResponse
-	(*DescribeImageRequest)(nil),          // 16: orch.v1.DescribeImageRequest
-	(*DescribeImageResponse)(nil),         // 17: orch.v1.DescribeImageResponse
-	(*FetchLayerRequest)(nil),             // 18: orch.v1.FetchLayerRequest
-	(*CheckLayersRequest)(nil),            // 19: orch.v1.CheckLayersRequest
-	(*CheckLayersResponse)(nil),           // 20: orch.v1.CheckLayersResponse
-	(*SyncLayersRequest)(nil),             // 21: orch.v1.SyncLayersRequest
-	(*SyncLayersResponse)(nil),            // 22: orch.v1.SyncLayersResponse
-	(*ListKeptImagesRequest)(nil),         // 23: orch.v1.ListKeptImagesRequest
-	(*ListKeptImagesResponse)(nil),        // 24: orch.v1.ListKeptImagesResponse
-	(*PrefetchQuery)(nil),                 // 25: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),                   // 26: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),               // 27: orch.v1.NodeImagesQuery
-	(*NodeImage)(nil),                     // 28: orch.v1.NodeImage
-	(*ListImagesRequest)(nil),             // 29: orch.v1.ListImagesRequest
-	(*ListImagesResponse)(nil),            // 30: orch.v1.ListImagesResponse
-	(*ListedImage)(nil),                   // 31: orch.v1.ListedImage
-	(*ImagePrune)(nil),                    // 32: orch.v1.ImagePrune
-	(*PlanImagePruneRequest)(nil),         // 33: orch.v1.PlanImagePruneRequest
-	(*PlanImagePruneResponse)(nil),        // 34: orch.v1.PlanImagePruneResponse
-	(*PruneImagesRequest)(nil),            // 35: orch.v1.PruneImagesRequest
-	(*PruneImagesResponse)(nil),           // 36: orch.v1.PruneImagesResponse
-	nil,                                   // 37: orch.v1.FindImagesRequest.SourcesEntry
-	(*timestamppb.Timestamp)(nil),         // 38: google.protobuf.Timestamp
-	(*StackSpec)(nil),                     // 39: orch.v1.StackSpec
-	(*PlatformImage)(nil),                 // 40: orch.v1.PlatformImage
-	(*GetRegistryCredentialRequest)(nil),  // 41: orch.v1.GetRegistryCredentialRequest
-	(*GetRegistryCredentialResponse)(nil), // 42: orch.v1.GetRegistryCredentialResponse
+	(*ImageLookup)(nil),                   // 8: orch.v1.ImageLookup
+	(*FoundImages)(nil),                   // 9: orch.v1.FoundImages
+	(*BuiltImages)(nil),                   // 10: orch.v1.BuiltImages
+	(*BeginPushRequest)(nil),              // 11: orch.v1.BeginPushRequest
+	(*BeginPushResponse)(nil),             // 12: orch.v1.BeginPushResponse
+	(*PushLayerRequest)(nil),              // 13: orch.v1.PushLayerRequest
+	(*PushLayerResponse)(nil),             // 14: orch.v1.PushLayerResponse
+	(*CommitImageRequest)(nil),            // 15: orch.v1.CommitImageRequest
+	(*CommitImageResponse)(nil),           // 16: orch.v1.CommitImageResponse
+	(*DescribeImageRequest)(nil),          // 17: orch.v1.DescribeImageRequest
+	(*DescribeImageResponse)(nil),         // 18: orch.v1.DescribeImageResponse
+	(*FetchLayerRequest)(nil),             // 19: orch.v1.FetchLayerRequest
+	(*CheckLayersRequest)(nil),            // 20: orch.v1.CheckLayersRequest
+	(*CheckLayersResponse)(nil),           // 21: orch.v1.CheckLayersResponse
+	(*SyncLayersRequest)(nil),             // 22: orch.v1.SyncLayersRequest
+	(*SyncLayersResponse)(nil),            // 23: orch.v1.SyncLayersResponse
+	(*ListKeptImagesRequest)(nil),         // 24: orch.v1.ListKeptImagesRequest
+	(*ListKeptImagesResponse)(nil),        // 25: orch.v1.ListKeptImagesResponse
+	(*PrefetchQuery)(nil),                 // 26: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),                   // 27: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),               // 28: orch.v1.NodeImagesQuery
+	(*NodeImage)(nil),                     // 29: orch.v1.NodeImage
+	(*ListImagesRequest)(nil),             // 30: orch.v1.ListImagesRequest
+	(*ListImagesResponse)(nil),            // 31: orch.v1.ListImagesResponse
+	(*ListedImage)(nil),                   // 32: orch.v1.ListedImage
+	(*ImagePrune)(nil),                    // 33: orch.v1.ImagePrune
+	(*PlanImagePruneRequest)(nil),         // 34: orch.v1.PlanImagePruneRequest
+	(*PlanImagePruneResponse)(nil),        // 35: orch.v1.PlanImagePruneResponse
+	(*PruneImagesRequest)(nil),            // 36: orch.v1.PruneImagesRequest
+	(*PruneImagesResponse)(nil),           // 37: orch.v1.PruneImagesResponse
+	nil,                                   // 38: orch.v1.FindImagesRequest.SourcesEntry
+	(*timestamppb.Timestamp)(nil),         // 39: google.protobuf.Timestamp
+	(*StackSpec)(nil),                     // 40: orch.v1.StackSpec
+	(*PlatformImage)(nil),                 // 41: orch.v1.PlatformImage
+	(*GetRegistryCredentialRequest)(nil),  // 42: orch.v1.GetRegistryCredentialRequest
+	(*GetRegistryCredentialResponse)(nil), // 43: orch.v1.GetRegistryCredentialResponse
 }
 var file_engine_api_image_proto_depIdxs = []int32{
 	2,  // 0: orch.v1.Image.layers:type_name -> orch.v1.Layer
-	38, // 1: orch.v1.Image.built_at:type_name -> google.protobuf.Timestamp
-	38, // 2: orch.v1.Image.pushed_at:type_name -> google.protobuf.Timestamp
+	39, // 1: orch.v1.Image.built_at:type_name -> google.protobuf.Timestamp
+	39, // 2: orch.v1.Image.pushed_at:type_name -> google.protobuf.Timestamp
 	1,  // 3: orch.v1.Image.pushers:type_name -> orch.v1.ImagePusher
-	38, // 4: orch.v1.RemoveImage.pushed_at:type_name -> google.protobuf.Timestamp
-	39, // 5: orch.v1.FindImagesRequest.spec:type_name -> orch.v1.StackSpec
-	37, // 6: orch.v1.FindImagesRequest.sources:type_name -> orch.v1.FindImagesRequest.SourcesEntry
-	8,  // 7: orch.v1.FindImagesResponse.builds:type_name -> orch.v1.FoundImages
-	0,  // 8: orch.v1.FoundImages.images:type_name -> orch.v1.Image
-	0,  // 9: orch.v1.FoundImages.offered:type_name -> orch.v1.Image
-	40, // 10: orch.v1.BuiltImages.images:type_name -> orch.v1.PlatformImage
-	4,  // 11: orch.v1.BuiltImages.offered:type_name -> orch.v1.ImageRef
-	2,  // 12: orch.v1.BeginPushRequest.layers:type_name -> orch.v1.Layer
-	5,  // 13: orch.v1.PushLayerRequest.chunk:type_name -> orch.v1.LayerChunk
-	0,  // 14: orch.v1.CommitImageResponse.image:type_name -> orch.v1.Image
-	4,  // 15: orch.v1.DescribeImageRequest.image:type_name -> orch.v1.ImageRef
-	0,  // 16: orch.v1.DescribeImageResponse.image:type_name -> orch.v1.Image
-	2,  // 17: orch.v1.CheckLayersResponse.held:type_name -> orch.v1.Layer
-	2,  // 18: orch.v1.SyncLayersRequest.layers:type_name -> orch.v1.Layer
-	4,  // 19: orch.v1.PrefetchQuery.images:type_name -> orch.v1.ImageRef
-	0,  // 20: orch.v1.SupplyQuery.image:type_name -> orch.v1.Image
-	38, // 21: orch.v1.NodeImage.used_at:type_name -> google.protobuf.Timestamp
-	31, // 22: orch.v1.ListImagesResponse.images:type_name -> orch.v1.ListedImage
-	28, // 23: orch.v1.ListImagesResponse.pulled:type_name -> orch.v1.NodeImage
-	0,  // 24: orch.v1.ListedImage.image:type_name -> orch.v1.Image
-	0,  // 25: orch.v1.ImagePrune.stored:type_name -> orch.v1.Image
-	28, // 26: orch.v1.ImagePrune.on_nodes:type_name -> orch.v1.NodeImage
-	32, // 27: orch.v1.PlanImagePruneResponse.prune:type_name -> orch.v1.ImagePrune
-	32, // 28: orch.v1.PruneImagesRequest.prune:type_name -> orch.v1.ImagePrune
-	32, // 29: orch.v1.PruneImagesResponse.removed:type_name -> orch.v1.ImagePrune
-	16, // 30: orch.v1.ImageService.DescribeImage:input_type -> orch.v1.DescribeImageRequest
-	18, // 31: orch.v1.ImageService.FetchLayer:input_type -> orch.v1.FetchLayerRequest
-	12, // 32: orch.v1.ImageService.SupplyLayer:input_type -> orch.v1.PushLayerRequest
-	19, // 33: orch.v1.ImageService.CheckLayers:input_type -> orch.v1.CheckLayersRequest
-	21, // 34: orch.v1.ImageService.SyncLayers:input_type -> orch.v1.SyncLayersRequest
-	41, // 35: orch.v1.ImageService.GetRegistryCredential:input_type -> orch.v1.GetRegistryCredentialRequest
-	23, // 36: orch.v1.ImageService.ListKeptImages:input_type -> orch.v1.ListKeptImagesRequest
-	17, // 37: orch.v1.ImageService.DescribeImage:output_type -> orch.v1.DescribeImageResponse
-	5,  // 38: orch.v1.ImageService.FetchLayer:output_type -> orch.v1.LayerChunk
-	13, // 39: orch.v1.ImageService.SupplyLayer:output_type -> orch.v1.PushLayerResponse
-	20, // 40: orch.v1.ImageService.CheckLayers:output_type -> orch.v1.CheckLayersResponse
-	22, // 41: orch.v1.ImageService.SyncLayers:output_type -> orch.v1.SyncLayersResponse
-	42, // 42: orch.v1.ImageService.GetRegistryCredential:output_type -> orch.v1.GetRegistryCredentialResponse
-	24, // 43: orch.v1.ImageService.ListKeptImages:output_type -> orch.v1.ListKeptImagesResponse
-	37, // [37:44] is the sub-list for method output_type
-	30, // [30:37] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	39, // 4: orch.v1.RemoveImage.pushed_at:type_name -> google.protobuf.Timestamp
+	40, // 5: orch.v1.FindImagesRequest.spec:type_name -> orch.v1.StackSpec
+	38, // 6: orch.v1.FindImagesRequest.sources:type_name -> orch.v1.FindImagesRequest.SourcesEntry
+	9,  // 7: orch.v1.FindImagesResponse.builds:type_name -> orch.v1.FoundImages
+	8,  // 8: orch.v1.FindImagesResponse.lookups:type_name -> orch.v1.ImageLookup
+	0,  // 9: orch.v1.FoundImages.images:type_name -> orch.v1.Image
+	0,  // 10: orch.v1.FoundImages.offered:type_name -> orch.v1.Image
+	41, // 11: orch.v1.BuiltImages.images:type_name -> orch.v1.PlatformImage
+	4,  // 12: orch.v1.BuiltImages.offered:type_name -> orch.v1.ImageRef
+	2,  // 13: orch.v1.BeginPushRequest.layers:type_name -> orch.v1.Layer
+	5,  // 14: orch.v1.PushLayerRequest.chunk:type_name -> orch.v1.LayerChunk
+	0,  // 15: orch.v1.CommitImageResponse.image:type_name -> orch.v1.Image
+	4,  // 16: orch.v1.DescribeImageRequest.image:type_name -> orch.v1.ImageRef
+	0,  // 17: orch.v1.DescribeImageResponse.image:type_name -> orch.v1.Image
+	2,  // 18: orch.v1.CheckLayersResponse.held:type_name -> orch.v1.Layer
+	2,  // 19: orch.v1.SyncLayersRequest.layers:type_name -> orch.v1.Layer
+	4,  // 20: orch.v1.PrefetchQuery.images:type_name -> orch.v1.ImageRef
+	0,  // 21: orch.v1.SupplyQuery.image:type_name -> orch.v1.Image
+	39, // 22: orch.v1.NodeImage.used_at:type_name -> google.protobuf.Timestamp
+	32, // 23: orch.v1.ListImagesResponse.images:type_name -> orch.v1.ListedImage
+	29, // 24: orch.v1.ListImagesResponse.pulled:type_name -> orch.v1.NodeImage
+	0,  // 25: orch.v1.ListedImage.image:type_name -> orch.v1.Image
+	0,  // 26: orch.v1.ImagePrune.stored:type_name -> orch.v1.Image
+	29, // 27: orch.v1.ImagePrune.on_nodes:type_name -> orch.v1.NodeImage
+	33, // 28: orch.v1.PlanImagePruneResponse.prune:type_name -> orch.v1.ImagePrune
+	33, // 29: orch.v1.PruneImagesRequest.prune:type_name -> orch.v1.ImagePrune
+	33, // 30: orch.v1.PruneImagesResponse.removed:type_name -> orch.v1.ImagePrune
+	17, // 31: orch.v1.ImageService.DescribeImage:input_type -> orch.v1.DescribeImageRequest
+	19, // 32: orch.v1.ImageService.FetchLayer:input_type -> orch.v1.FetchLayerRequest
+	13, // 33: orch.v1.ImageService.SupplyLayer:input_type -> orch.v1.PushLayerRequest
+	20, // 34: orch.v1.ImageService.CheckLayers:input_type -> orch.v1.CheckLayersRequest
+	22, // 35: orch.v1.ImageService.SyncLayers:input_type -> orch.v1.SyncLayersRequest
+	42, // 36: orch.v1.ImageService.GetRegistryCredential:input_type -> orch.v1.GetRegistryCredentialRequest
+	24, // 37: orch.v1.ImageService.ListKeptImages:input_type -> orch.v1.ListKeptImagesRequest
+	18, // 38: orch.v1.ImageService.DescribeImage:output_type -> orch.v1.DescribeImageResponse
+	5,  // 39: orch.v1.ImageService.FetchLayer:output_type -> orch.v1.LayerChunk
+	14, // 40: orch.v1.ImageService.SupplyLayer:output_type -> orch.v1.PushLayerResponse
+	21, // 41: orch.v1.ImageService.CheckLayers:output_type -> orch.v1.CheckLayersResponse
+	23, // 42: orch.v1.ImageService.SyncLayers:output_type -> orch.v1.SyncLayersResponse
+	43, // 43: orch.v1.ImageService.GetRegistryCredential:output_type -> orch.v1.GetRegistryCredentialResponse
+	25, // 44: orch.v1.ImageService.ListKeptImages:output_type -> orch.v1.ListKeptImagesResponse
+	38, // [38:45] is the sub-list for method output_type
+	31, // [31:38] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_image_proto_init() }
@@ -2420,7 +2505,7 @@ func file_engine_api_image_proto_init() {
 	file_engine_api_registry_proto_init()
 	file_engine_api_since_proto_init()
 	file_engine_api_spec_proto_init()
-	file_engine_api_image_proto_msgTypes[12].OneofWrappers = []any{
+	file_engine_api_image_proto_msgTypes[13].OneofWrappers = []any{
 		(*PushLayerRequest_DiffId)(nil),
 		(*PushLayerRequest_Chunk)(nil),
 	}
@@ -2430,7 +2515,7 @@ func file_engine_api_image_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_image_proto_rawDesc), len(file_engine_api_image_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -974,9 +974,11 @@ type TaskSpec struct {
 	// How commands make the image. `image` is then only a name for people, and never pulled.
 	Build *BuildSpec `protobuf:"bytes,43,opt,name=build,proto3" json:"build,omitempty"`
 	// With `build`, in a release: what the task runs, sorted by platform. The stack has a row for each.
-	Images        []*PlatformImage `protobuf:"bytes,44,rep,name=images,proto3" json:"images,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Images []*PlatformImage `protobuf:"bytes,44,rep,name=images,proto3" json:"images,omitempty"`
+	// A release has a mount for each VOLUME of the images of the task and its sidecars; see Mount.from_image.
+	KeepImageVolumes bool `protobuf:"varint,45,opt,name=keep_image_volumes,json=keepImageVolumes,proto3" json:"keep_image_volumes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *TaskSpec) Reset() {
@@ -1315,6 +1317,13 @@ func (x *TaskSpec) GetImages() []*PlatformImage {
 		return x.Images
 	}
 	return nil
+}
+
+func (x *TaskSpec) GetKeepImageVolumes() bool {
+	if x != nil {
+		return x.KeepImageVolumes
+	}
+	return false
 }
 
 // BuildSpec says how a command makes an image on the machine that it runs on. One of context, image and command is set.
@@ -1824,18 +1833,20 @@ func (x *PortSpec) GetOrigin() string {
 }
 
 type Mount struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Type          string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`     // volume | bind | tmpfs
-	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"` // volume's name in the stack, or the host's path
-	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
-	ReadOnly      bool                   `protobuf:"varint,4,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
-	Size          int64                  `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`         // bytes, tmpfs only; 0: no limit
-	Shared        bool                   `protobuf:"varint,6,opt,name=shared,proto3" json:"shared,omitempty"`     // several tasks may write to it concurrently
-	Mode          uint32                 `protobuf:"varint,7,opt,name=mode,proto3" json:"mode,omitempty"`         // permissions, tmpfs only; 0: the runtime's default
-	Unpinned      bool                   `protobuf:"varint,8,opt,name=unpinned,proto3" json:"unpinned,omitempty"` // bind only: the path has the same content on every node
-	Create        bool                   `protobuf:"varint,9,opt,name=create,proto3" json:"create,omitempty"`     // bind only: a path that is missing on the node is created as a folder
-	Alias         string                 `protobuf:"bytes,11,opt,name=alias,proto3" json:"alias,omitempty"`       // runtime process: the declared name of a renamed volume, for its variable
-	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Type     string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`     // volume | bind | tmpfs
+	Source   string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"` // volume's name in the stack, or the host's path
+	Target   string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	ReadOnly bool                   `protobuf:"varint,4,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	Size     int64                  `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`         // bytes, tmpfs only; 0: no limit
+	Shared   bool                   `protobuf:"varint,6,opt,name=shared,proto3" json:"shared,omitempty"`     // several tasks may write to it concurrently
+	Mode     uint32                 `protobuf:"varint,7,opt,name=mode,proto3" json:"mode,omitempty"`         // permissions, tmpfs only; 0: the runtime's default
+	Unpinned bool                   `protobuf:"varint,8,opt,name=unpinned,proto3" json:"unpinned,omitempty"` // bind only: the path has the same content on every node
+	Create   bool                   `protobuf:"varint,9,opt,name=create,proto3" json:"create,omitempty"`     // bind only: a path that is missing on the node is created as a folder
+	Alias    string                 `protobuf:"bytes,11,opt,name=alias,proto3" json:"alias,omitempty"`       // runtime process: the declared name of a renamed volume, for its variable
+	// The engine has added the mount and its volume for a VOLUME of the image.
+	FromImage     bool   `protobuf:"varint,16,opt,name=from_image,json=fromImage,proto3" json:"from_image,omitempty"`
+	Origin        string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1938,6 +1949,13 @@ func (x *Mount) GetAlias() string {
 		return x.Alias
 	}
 	return ""
+}
+
+func (x *Mount) GetFromImage() bool {
+	if x != nil {
+		return x.FromImage
+	}
+	return false
 }
 
 func (x *Mount) GetOrigin() string {
@@ -4215,7 +4233,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fErrorPagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x0e\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe0\x0e\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\aruntime\x18\x01 \x01(\tR\aruntime\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x1e\n" +
@@ -4275,7 +4293,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05stdin\x18* \x01(\bB\x04\x88\xb5\x18\n" +
 	"R\x05stdin\x12.\n" +
 	"\x05build\x18+ \x01(\v2\x12.orch.v1.BuildSpecB\x04\x88\xb5\x18\vR\x05build\x124\n" +
-	"\x06images\x18, \x03(\v2\x16.orch.v1.PlatformImageB\x04\x88\xb5\x18\vR\x06images\x1a6\n" +
+	"\x06images\x18, \x03(\v2\x16.orch.v1.PlatformImageB\x04\x88\xb5\x18\vR\x06images\x126\n" +
+	"\x12keep_image_volumes\x18- \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x10keepImageVolumes\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4338,7 +4357,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\ahost_ip\x18\x05 \x01(\tR\x06hostIp\x12%\n" +
 	"\x0eproxy_protocol\x18\x06 \x01(\bR\rproxyProtocol\x12\x12\n" +
 	"\x04name\x18\a \x01(\tR\x04name\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xb4\x02\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xdd\x02\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
@@ -4349,7 +4368,9 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x04mode\x18\a \x01(\rB\x04\x88\xb5\x18\bR\x04mode\x12$\n" +
 	"\bunpinned\x18\b \x01(\bB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\bunpinned\x12\x1c\n" +
 	"\x06create\x18\t \x01(\bB\x04\x88\xb5\x18\vR\x06create\x12\x1a\n" +
-	"\x05alias\x18\v \x01(\tB\x04\x88\xb5\x18\fR\x05alias\x12\x16\n" +
+	"\x05alias\x18\v \x01(\tB\x04\x88\xb5\x18\fR\x05alias\x12'\n" +
+	"\n" +
+	"from_image\x18\x10 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\tfromImage\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xf8\x01\n" +
 	"\aFileRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +

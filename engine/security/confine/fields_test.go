@@ -56,7 +56,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 		// Users and groups only matter for what is mounted. extra_hosts only names addresses that the task can connect
 		// to anyway.
 		harmless: "entrypoint command user workdir hostname health liveness stop_signal stop_grace drain init " +
-			"cap_drop shm_size read_only tty generation extra_hosts group_add dns_search stdin",
+			"cap_drop shm_size read_only tty generation extra_hosts group_add dns_search stdin keep_image_volumes",
 	},
 	// Builds and the sources of secrets run on the operator's own machine.
 	"BuildSpec": {harmless: "context dockerfile target args secrets platforms image command within " +
@@ -68,8 +68,11 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"Sidecar":       {examined: "task", harmless: "name start restart"},
 	"HostPort":      {examined: "port protocol", harmless: "target host_ip"},
 	"PortSpec":      {examined: "publish protocol mode host_ip", harmless: "target proxy_protocol name"},
-	"Mount":         {examined: "type source read_only create", harmless: "target size shared mode unpinned alias"},
-	"FileRef":       {examined: "name", harmless: "path mode digest value_only on_change default_mode writable"},
+	"Mount": {
+		examined: "type source read_only create",
+		harmless: "target size shared mode unpinned alias from_image",
+	},
+	"FileRef": {examined: "name", harmless: "path mode digest value_only on_change default_mode writable"},
 	// A health check only connects to its task, and follows no redirect.
 	"HealthCheck": {
 		harmless: "type http_path port http_status command interval timeout retries start_period start_interval " +
