@@ -2799,6 +2799,7 @@ type HostVolume struct {
 	// When another copy replaced it, by the orders that the node has had. If that isn't before the chosen_at of its row,
 	// the row is outdated.
 	ReplacedAt    *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=replaced_at,json=replacedAt,proto3" json:"replaced_at,omitempty"`
+	OptionsHash   string                 `protobuf:"bytes,21,opt,name=options_hash,json=optionsHash,proto3" json:"options_hash,omitempty"` // of its driver and options (api.OptionsHash); empty: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2908,6 +2909,13 @@ func (x *HostVolume) GetReplacedAt() *timestamppb.Timestamp {
 		return x.ReplacedAt
 	}
 	return nil
+}
+
+func (x *HostVolume) GetOptionsHash() string {
+	if x != nil {
+		return x.OptionsHash
+	}
+	return ""
 }
 
 // VolumeOrders has all rows that concern a node: those on it, and those whose operation in progress it is the target
@@ -4455,9 +4463,12 @@ type TaskFile struct {
 	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	Mode          uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
 	Content       []byte                 `protobuf:"bytes,4,opt,name=content,proto3" json:"content,omitempty"`
-	Secret        bool                   `protobuf:"varint,5,opt,name=secret,proto3" json:"secret,omitempty"`                    // written to tmpfs only
-	OnChange      string                 `protobuf:"bytes,6,opt,name=on_change,json=onChange,proto3" json:"on_change,omitempty"` // as in FileRef
-	Writable      bool                   `protobuf:"varint,7,opt,name=writable,proto3" json:"writable,omitempty"`                // as in FileRef
+	Secret        bool                   `protobuf:"varint,5,opt,name=secret,proto3" json:"secret,omitempty"`                      // written to tmpfs only
+	OnChange      string                 `protobuf:"bytes,6,opt,name=on_change,json=onChange,proto3" json:"on_change,omitempty"`   // as in FileRef
+	Writable      bool                   `protobuf:"varint,7,opt,name=writable,proto3" json:"writable,omitempty"`                  // as in FileRef
+	Folder        string                 `protobuf:"bytes,8,opt,name=folder,proto3" json:"folder,omitempty"`                       // as in FileRef
+	IsLink        bool                   `protobuf:"varint,9,opt,name=is_link,json=isLink,proto3" json:"is_link,omitempty"`        // as in FileRef
+	IsFolder      bool                   `protobuf:"varint,10,opt,name=is_folder,json=isFolder,proto3" json:"is_folder,omitempty"` // as in FileRef
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4537,6 +4548,27 @@ func (x *TaskFile) GetOnChange() string {
 func (x *TaskFile) GetWritable() bool {
 	if x != nil {
 		return x.Writable
+	}
+	return false
+}
+
+func (x *TaskFile) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *TaskFile) GetIsLink() bool {
+	if x != nil {
+		return x.IsLink
+	}
+	return false
+}
+
+func (x *TaskFile) GetIsFolder() bool {
+	if x != nil {
+		return x.IsFolder
 	}
 	return false
 }
@@ -5488,7 +5520,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\bprogress\x18\x03 \x01(\bB\x04\x88\xb5\x18\vR\bprogress\x125\n" +
 	"\n" +
 	"candidates\x18\x04 \x03(\v2\x0f.orch.v1.VolumeB\x04\x88\xb5\x18\fR\n" +
-	"candidates\"\xf0\x02\n" +
+	"candidates\"\x99\x03\n" +
 	"\n" +
 	"HostVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
@@ -5505,7 +5537,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04size\x18\n" +
 	" \x01(\x04B\x04\x88\xb5\x18\vH\x00R\x04size\x88\x01\x01\x12A\n" +
 	"\vreplaced_at\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\n" +
-	"replacedAtB\a\n" +
+	"replacedAt\x12'\n" +
+	"\foptions_hash\x18\x15 \x01(\tB\x04\x88\xb5\x18\fR\voptionsHashB\a\n" +
 	"\x05_size\"[\n" +
 	"\fVolumeOrders\x12\x1a\n" +
 	"\x05index\x18\x01 \x01(\x04B\x04\x88\xb5\x18\vR\x05index\x12/\n" +
@@ -5640,7 +5673,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x12\n" +
 	"\x04what\x18\x03 \x01(\tR\x04what\x12\x0e\n" +
 	"\x02ok\x18\x04 \x01(\bR\x02ok\x12\x12\n" +
-	"\x04text\x18\x05 \x01(\tR\x04text\"\xbd\x01\n" +
+	"\x04text\x18\x05 \x01(\tR\x04text\"\x9d\x02\n" +
 	"\bTaskFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -5649,7 +5682,11 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06secret\x18\x05 \x01(\bR\x06secret\x12!\n" +
 	"\ton_change\x18\x06 \x01(\tB\x04\x88\xb5\x18\n" +
 	"R\bonChange\x12 \n" +
-	"\bwritable\x18\a \x01(\bB\x04\x88\xb5\x18\vR\bwritable\"\x85\x01\n" +
+	"\bwritable\x18\a \x01(\bB\x04\x88\xb5\x18\vR\bwritable\x12\x1c\n" +
+	"\x06folder\x18\b \x01(\tB\x04\x88\xb5\x18\fR\x06folder\x12\x1d\n" +
+	"\ais_link\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x06isLink\x12!\n" +
+	"\tis_folder\x18\n" +
+	" \x01(\bB\x04\x88\xb5\x18\fR\bisFolder\"\x85\x01\n" +
 	"\vExecRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x18\n" +

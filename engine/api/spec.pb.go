@@ -1845,8 +1845,11 @@ type Mount struct {
 	Create   bool                   `protobuf:"varint,9,opt,name=create,proto3" json:"create,omitempty"`     // bind only: a path that is missing on the node is created as a folder
 	Alias    string                 `protobuf:"bytes,11,opt,name=alias,proto3" json:"alias,omitempty"`       // runtime process: the declared name of a renamed volume, for its variable
 	// The engine has added the mount and its volume for a VOLUME of the image.
-	FromImage     bool   `protobuf:"varint,16,opt,name=from_image,json=fromImage,proto3" json:"from_image,omitempty"`
-	Origin        string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	FromImage     bool     `protobuf:"varint,16,opt,name=from_image,json=fromImage,proto3" json:"from_image,omitempty"`
+	Flags         []string `protobuf:"bytes,20,rep,name=flags,proto3" json:"flags,omitempty"` // tmpfs only: options of mount(8) without a value, such as "exec"
+	Uid           uint32   `protobuf:"varint,21,opt,name=uid,proto3" json:"uid,omitempty"`    // tmpfs only: the owner of its folder
+	Gid           uint32   `protobuf:"varint,22,opt,name=gid,proto3" json:"gid,omitempty"`
+	Origin        string   `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1958,6 +1961,27 @@ func (x *Mount) GetFromImage() bool {
 	return false
 }
 
+func (x *Mount) GetFlags() []string {
+	if x != nil {
+		return x.Flags
+	}
+	return nil
+}
+
+func (x *Mount) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *Mount) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
 func (x *Mount) GetOrigin() string {
 	if x != nil {
 		return x.Origin
@@ -1978,8 +2002,13 @@ type FileRef struct {
 	// digest is then part of the revision instead of the version. Empty: they are replaced.
 	OnChange string `protobuf:"bytes,6,opt,name=on_change,json=onChange,proto3" json:"on_change,omitempty"`
 	// The playbook gives this secret no mode. Only evaluation sets it: a release never has it.
-	DefaultMode   bool `protobuf:"varint,7,opt,name=default_mode,json=defaultMode,proto3" json:"default_mode,omitempty"`
-	Writable      bool `protobuf:"varint,8,opt,name=writable,proto3" json:"writable,omitempty"` // configs only: each task may change its own copy
+	DefaultMode bool `protobuf:"varint,7,opt,name=default_mode,json=defaultMode,proto3" json:"default_mode,omitempty"`
+	Writable    bool `protobuf:"varint,8,opt,name=writable,proto3" json:"writable,omitempty"` // configs only: each task may change its own copy
+	// Configs only: the folder that path is in, if that is mounted as a whole. It then only has the files that name it.
+	Folder        string `protobuf:"bytes,9,opt,name=folder,proto3" json:"folder,omitempty"`
+	IsLink        bool   `protobuf:"varint,10,opt,name=is_link,json=isLink,proto3" json:"is_link,omitempty"`       // in a folder or a volume: a symbolic link, whose target is the content
+	IsFolder      bool   `protobuf:"varint,11,opt,name=is_folder,json=isFolder,proto3" json:"is_folder,omitempty"` // in a folder or a volume: a subfolder
+	Content       []byte `protobuf:"bytes,12,opt,name=content,proto3" json:"content,omitempty"`                    // only the files of an assignment's volumes have it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2068,6 +2097,34 @@ func (x *FileRef) GetWritable() bool {
 		return x.Writable
 	}
 	return false
+}
+
+func (x *FileRef) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *FileRef) GetIsLink() bool {
+	if x != nil {
+		return x.IsLink
+	}
+	return false
+}
+
+func (x *FileRef) GetIsFolder() bool {
+	if x != nil {
+		return x.IsFolder
+	}
+	return false
+}
+
+func (x *FileRef) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
 }
 
 // HealthCheck checks a task. `type` selects http_path with port, port alone (tcp), command,
@@ -3122,8 +3179,9 @@ type VolumeSpec struct {
 	Formerly []string    `protobuf:"bytes,9,rep,name=formerly,proto3" json:"formerly,omitempty"`
 	Backup   *BackupSpec `protobuf:"bytes,10,opt,name=backup,proto3" json:"backup,omitempty"` // unset: it has none. Assignments leave it out.
 	// Empty: services that share it have one copy, and the replicas of a single service have one on each node.
-	Copies        string `protobuf:"bytes,12,opt,name=copies,proto3" json:"copies,omitempty"` // one | per_node
-	Origin        string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	Copies        string     `protobuf:"bytes,12,opt,name=copies,proto3" json:"copies,omitempty"` // one | per_node
+	Files         []*FileRef `protobuf:"bytes,20,rep,name=files,proto3" json:"files,omitempty"`   // configs that a new copy starts with, by their paths in the volume
+	Origin        string     `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3240,6 +3298,13 @@ func (x *VolumeSpec) GetCopies() string {
 		return x.Copies
 	}
 	return ""
+}
+
+func (x *VolumeSpec) GetFiles() []*FileRef {
+	if x != nil {
+		return x.Files
+	}
+	return nil
 }
 
 func (x *VolumeSpec) GetOrigin() string {
@@ -4357,7 +4422,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\ahost_ip\x18\x05 \x01(\tR\x06hostIp\x12%\n" +
 	"\x0eproxy_protocol\x18\x06 \x01(\bR\rproxyProtocol\x12\x12\n" +
 	"\x04name\x18\a \x01(\tR\x04name\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xdd\x02\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xa9\x03\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
@@ -4370,8 +4435,11 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06create\x18\t \x01(\bB\x04\x88\xb5\x18\vR\x06create\x12\x1a\n" +
 	"\x05alias\x18\v \x01(\tB\x04\x88\xb5\x18\fR\x05alias\x12'\n" +
 	"\n" +
-	"from_image\x18\x10 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\tfromImage\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xf8\x01\n" +
+	"from_image\x18\x10 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\tfromImage\x12\x1a\n" +
+	"\x05flags\x18\x14 \x03(\tB\x04\x88\xb5\x18\fR\x05flags\x12\x16\n" +
+	"\x03uid\x18\x15 \x01(\rB\x04\x88\xb5\x18\fR\x03uid\x12\x16\n" +
+	"\x03gid\x18\x16 \x01(\rB\x04\x88\xb5\x18\fR\x03gid\x12\x16\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xf8\x02\n" +
 	"\aFileRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -4382,7 +4450,12 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\ton_change\x18\x06 \x01(\tB\x04\x88\xb5\x18\n" +
 	"R\bonChange\x12/\n" +
 	"\fdefault_mode\x18\a \x01(\bB\f\x88\xb5\x18\v\x90\xb5\x18\x01\x98\xb5\x18\x01R\vdefaultMode\x12 \n" +
-	"\bwritable\x18\b \x01(\bB\x04\x88\xb5\x18\vR\bwritable\"\xc5\x04\n" +
+	"\bwritable\x18\b \x01(\bB\x04\x88\xb5\x18\vR\bwritable\x12\x1c\n" +
+	"\x06folder\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x06folder\x12\x1d\n" +
+	"\ais_link\x18\n" +
+	" \x01(\bB\x04\x88\xb5\x18\fR\x06isLink\x12!\n" +
+	"\tis_folder\x18\v \x01(\bB\x04\x88\xb5\x18\fR\bisFolder\x12\x1e\n" +
+	"\acontent\x18\f \x01(\fB\x04\x88\xb5\x18\fR\acontent\"\xc5\x04\n" +
 	"\vHealthCheck\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x1b\n" +
 	"\thttp_path\x18\x02 \x01(\tR\bhttpPath\x12\x12\n" +
@@ -4499,7 +4572,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x95\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc3\x04\n" +
 	"\n" +
 	"VolumeSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -4514,7 +4587,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\bformerly\x18\t \x03(\tB\f\x88\xb5\x18\v\x90\xb5\x18\x01\x98\xb5\x18\x01R\bformerly\x121\n" +
 	"\x06backup\x18\n" +
 	" \x01(\v2\x13.orch.v1.BackupSpecB\x04\x88\xb5\x18\vR\x06backup\x12 \n" +
-	"\x06copies\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x06copies\x12\x16\n" +
+	"\x06copies\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x06copies\x12,\n" +
+	"\x05files\x18\x14 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\fR\x05files\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -4754,20 +4828,21 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	53, // 79: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
 	54, // 80: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
 	26, // 81: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
-	55, // 82: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
-	27, // 83: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
-	55, // 84: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
-	55, // 85: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
-	55, // 86: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
-	29, // 87: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	30, // 88: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
-	34, // 89: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	36, // 90: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	91, // [91:91] is the sub-list for method output_type
-	91, // [91:91] is the sub-list for method input_type
-	91, // [91:91] is the sub-list for extension type_name
-	91, // [91:91] is the sub-list for extension extendee
-	0,  // [0:91] is the sub-list for field type_name
+	14, // 82: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
+	55, // 83: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
+	27, // 84: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
+	55, // 85: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
+	55, // 86: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
+	55, // 87: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
+	29, // 88: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	30, // 89: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	34, // 90: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	36, // 91: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
+	92, // [92:92] is the sub-list for method output_type
+	92, // [92:92] is the sub-list for method input_type
+	92, // [92:92] is the sub-list for extension type_name
+	92, // [92:92] is the sub-list for extension extendee
+	0,  // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }

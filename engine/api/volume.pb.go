@@ -62,8 +62,9 @@ type Volume struct {
 	Formerly []string `protobuf:"bytes,24,rep,name=formerly,proto3" json:"formerly,omitempty"`
 	// The one of those Docker volumes that this copy is. It is unowned or adopted, and orch never deletes it.
 	Former        string           `protobuf:"bytes,25,opt,name=former,proto3" json:"former,omitempty"`
-	Trash         *VolumeTrash     `protobuf:"bytes,19,opt,name=trash,proto3" json:"trash,omitempty"`         // unset: it is not in the trash
-	Operation     *VolumeOperation `protobuf:"bytes,20,opt,name=operation,proto3" json:"operation,omitempty"` // the newest one, in progress or ended
+	OptionsHash   string           `protobuf:"bytes,26,opt,name=options_hash,json=optionsHash,proto3" json:"options_hash,omitempty"` // as in HostVolume
+	Trash         *VolumeTrash     `protobuf:"bytes,19,opt,name=trash,proto3" json:"trash,omitempty"`                                // unset: it is not in the trash
+	Operation     *VolumeOperation `protobuf:"bytes,20,opt,name=operation,proto3" json:"operation,omitempty"`                        // the newest one, in progress or ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -255,6 +256,13 @@ func (x *Volume) GetFormerly() []string {
 func (x *Volume) GetFormer() string {
 	if x != nil {
 		return x.Former
+	}
+	return ""
+}
+
+func (x *Volume) GetOptionsHash() string {
+	if x != nil {
+		return x.OptionsHash
 	}
 	return ""
 }
@@ -1016,7 +1024,7 @@ var File_engine_api_volume_proto protoreflect.FileDescriptor
 
 const file_engine_api_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x17engine/api/volume.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x16engine/api/state.proto\"\x82\a\n" +
+	"\x17engine/api/volume.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x16engine/api/state.proto\"\xb3\a\n" +
 	"\x06Volume\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1c\n" +
 	"\x06number\x18\x02 \x01(\x04B\x04\x88\xb5\x18\vR\x06number\x12\x1a\n" +
@@ -1044,7 +1052,8 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\tchosen_at\x18\x16 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\bchosenAt\x12 \n" +
 	"\brestored\x18\x17 \x01(\bB\x04\x88\xb5\x18\vR\brestored\x12 \n" +
 	"\bformerly\x18\x18 \x03(\tB\x04\x88\xb5\x18\vR\bformerly\x12\x1c\n" +
-	"\x06former\x18\x19 \x01(\tB\x04\x88\xb5\x18\vR\x06former\x120\n" +
+	"\x06former\x18\x19 \x01(\tB\x04\x88\xb5\x18\vR\x06former\x12/\n" +
+	"\foptions_hash\x18\x1a \x01(\tB\f\x88\xb5\x18\f\x90\xb5\x18\x01\x98\xb5\x18\x01R\voptionsHash\x120\n" +
 	"\x05trash\x18\x13 \x01(\v2\x14.orch.v1.VolumeTrashB\x04\x88\xb5\x18\vR\x05trash\x12<\n" +
 	"\toperation\x18\x14 \x01(\v2\x18.orch.v1.VolumeOperationB\x04\x88\xb5\x18\vR\toperation\"\xa3\x02\n" +
 	"\vVolumeNames\x12\x1a\n" +

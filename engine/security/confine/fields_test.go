@@ -70,9 +70,12 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"PortSpec":      {examined: "publish protocol mode host_ip", harmless: "target proxy_protocol name"},
 	"Mount": {
 		examined: "type source read_only create",
-		harmless: "target size shared mode unpinned alias from_image",
+		harmless: "target size shared mode unpinned alias from_image flags uid gid",
 	},
-	"FileRef": {examined: "name", harmless: "path mode digest value_only on_change default_mode writable"},
+	"FileRef": {
+		examined: "name",
+		harmless: "path mode digest value_only on_change default_mode writable folder is_link is_folder content",
+	},
 	// A health check only connects to its task, and follows no redirect.
 	"HealthCheck": {
 		harmless: "type http_path port http_status command interval timeout retries start_period start_interval " +
@@ -95,7 +98,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"NetworkSpec": {examined: "name subnet external labels", harmless: "encrypted internal shared"},
 	"VolumeSpec": {
 		examined: "name driver options external formerly",
-		harmless: "on_remove shared owner unpinned backup copies renamed_from",
+		harmless: "on_remove shared owner unpinned backup copies renamed_from files",
 	},
 	// Each volume has its own repository, and the commands run in the stack's own tasks.
 	"BackupSpec": {
