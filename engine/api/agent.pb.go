@@ -1885,26 +1885,30 @@ func (x *EndpointNode) GetDisruption() string {
 
 // EndpointService holds what all endpoints of a service have in common.
 type EndpointService struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // stack/name
-	Ports         []*PortSpec            `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`
-	Steered       bool                   `protobuf:"varint,3,opt,name=steered,proto3" json:"steered,omitempty"`                        // connections are split between two versions
-	NewVersion    string                 `protobuf:"bytes,4,opt,name=new_version,json=newVersion,proto3" json:"new_version,omitempty"` // the version that gets new_percent of them
-	NewPercent    uint32                 `protobuf:"varint,5,opt,name=new_percent,json=newPercent,proto3" json:"new_percent,omitempty"`
-	Addresses     map[string]string      `protobuf:"bytes,6,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // virtual addresses by network id
-	Process       bool                   `protobuf:"varint,7,opt,name=process,proto3" json:"process,omitempty"`                                                                              // its tasks are processes without networks: every host forwards to them
-	Routes        []*RouteSpec           `protobuf:"bytes,8,rep,name=routes,proto3" json:"routes,omitempty"`
-	Secrets       map[string][]byte      `protobuf:"bytes,9,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`  // that its routes refer to, by name
-	Idle          bool                   `protobuf:"varint,10,opt,name=idle,proto3" json:"idle,omitempty"`                                                                                // it is to have no tasks: requests by its routes are refused
-	MirrorPercent uint32                 `protobuf:"varint,11,opt,name=mirror_percent,json=mirrorPercent,proto3" json:"mirror_percent,omitempty"`                                         // of the requests, the new version gets copies, whose responses are dropped
-	MirrorMethods []string               `protobuf:"bytes,12,rep,name=mirror_methods,json=mirrorMethods,proto3" json:"mirror_methods,omitempty"`                                          // of these requests; empty: those that change nothing
-	Aliases       []string               `protobuf:"bytes,13,rep,name=aliases,proto3" json:"aliases,omitempty"`                                                                           // further DNS names
-	Configs       map[string][]byte      `protobuf:"bytes,14,rep,name=configs,proto3" json:"configs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // that its routes refer to, by name
-	Autoscaled    bool                   `protobuf:"varint,15,opt,name=autoscaled,proto3" json:"autoscaled,omitempty"`                                                                    // nodes count its load
-	Asleep        bool                   `protobuf:"varint,16,opt,name=asleep,proto3" json:"asleep,omitempty"`                                                                            // requests are held, and the node sends Wake
-	Ignore        []string               `protobuf:"bytes,17,rep,name=ignore,proto3" json:"ignore,omitempty"`                                                                             // as in AutoscaleSpec
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // stack/name
+	Ports          []*PortSpec            `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`
+	Steered        bool                   `protobuf:"varint,3,opt,name=steered,proto3" json:"steered,omitempty"`                        // connections are split between two versions
+	NewVersion     string                 `protobuf:"bytes,4,opt,name=new_version,json=newVersion,proto3" json:"new_version,omitempty"` // the version that gets new_percent of them
+	NewPercent     uint32                 `protobuf:"varint,5,opt,name=new_percent,json=newPercent,proto3" json:"new_percent,omitempty"`
+	Addresses      map[string]string      `protobuf:"bytes,6,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // virtual addresses by network id
+	Process        bool                   `protobuf:"varint,7,opt,name=process,proto3" json:"process,omitempty"`                                                                              // its tasks are processes without networks: every host forwards to them
+	Routes         []*RouteSpec           `protobuf:"bytes,8,rep,name=routes,proto3" json:"routes,omitempty"`
+	Secrets        map[string][]byte      `protobuf:"bytes,9,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                // that its routes refer to, by name
+	Idle           bool                   `protobuf:"varint,10,opt,name=idle,proto3" json:"idle,omitempty"`                                                                                                              // it is to have no tasks: requests by its routes are refused
+	MirrorPercent  uint32                 `protobuf:"varint,11,opt,name=mirror_percent,json=mirrorPercent,proto3" json:"mirror_percent,omitempty"`                                                                       // of the requests, the new version gets copies, whose responses are dropped
+	MirrorMethods  []string               `protobuf:"bytes,12,rep,name=mirror_methods,json=mirrorMethods,proto3" json:"mirror_methods,omitempty"`                                                                        // of these requests; empty: those that change nothing
+	Aliases        []string               `protobuf:"bytes,13,rep,name=aliases,proto3" json:"aliases,omitempty"`                                                                                                         // further DNS names
+	Configs        map[string][]byte      `protobuf:"bytes,14,rep,name=configs,proto3" json:"configs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                               // that its routes refer to, by name
+	Autoscaled     bool                   `protobuf:"varint,15,opt,name=autoscaled,proto3" json:"autoscaled,omitempty"`                                                                                                  // nodes count its load
+	Asleep         bool                   `protobuf:"varint,16,opt,name=asleep,proto3" json:"asleep,omitempty"`                                                                                                          // requests are held, and the node sends Wake
+	Ignore         []string               `protobuf:"bytes,17,rep,name=ignore,proto3" json:"ignore,omitempty"`                                                                                                           // as in AutoscaleSpec
+	ComposeProject string                 `protobuf:"bytes,25,opt,name=compose_project,json=composeProject,proto3" json:"compose_project,omitempty"`                                                                     // as in ServiceSpec
+	NetworkNames   map[string]string      `protobuf:"bytes,26,rep,name=network_names,json=networkNames,proto3" json:"network_names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in ServiceSpec, by network id
+	NamedSince     map[string]int64       `protobuf:"bytes,27,rep,name=named_since,json=namedSince,proto3" json:"named_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`      // as in Service, by network id
+	ServeUnready   bool                   `protobuf:"varint,28,opt,name=serve_unready,json=serveUnready,proto3" json:"serve_unready,omitempty"`                                                                          // as in ServiceSpec
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *EndpointService) Reset() {
@@ -2056,6 +2060,34 @@ func (x *EndpointService) GetIgnore() []string {
 	return nil
 }
 
+func (x *EndpointService) GetComposeProject() string {
+	if x != nil {
+		return x.ComposeProject
+	}
+	return ""
+}
+
+func (x *EndpointService) GetNetworkNames() map[string]string {
+	if x != nil {
+		return x.NetworkNames
+	}
+	return nil
+}
+
+func (x *EndpointService) GetNamedSince() map[string]int64 {
+	if x != nil {
+		return x.NamedSince
+	}
+	return nil
+}
+
+func (x *EndpointService) GetServeUnready() bool {
+	if x != nil {
+		return x.ServeUnready
+	}
+	return false
+}
+
 // Endpoint is a task that serves its service's traffic or is attached to its networks.
 type Endpoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2070,6 +2102,8 @@ type Endpoint struct {
 	Addresses     map[string]string      `protobuf:"bytes,9,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by network id
 	Starting      bool                   `protobuf:"varint,10,opt,name=starting,proto3" json:"starting,omitempty"`                                                                           // attached to its networks, but out of rotation: not ready yet, or not any more
 	Resolvers     []string               `protobuf:"bytes,11,rep,name=resolvers,proto3" json:"resolvers,omitempty"`                                                                          // as TaskSpec.dns
+	Unready       bool                   `protobuf:"varint,20,opt,name=unready,proto3" json:"unready,omitempty"`                                                                             // it is starting, runs, and its service has serve_unready
+	AsksDocker    bool                   `protobuf:"varint,21,opt,name=asks_docker,json=asksDocker,proto3" json:"asks_docker,omitempty"`                                                     // it has TaskSpec.docker_aliases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2179,6 +2213,20 @@ func (x *Endpoint) GetResolvers() []string {
 		return x.Resolvers
 	}
 	return nil
+}
+
+func (x *Endpoint) GetUnready() bool {
+	if x != nil {
+		return x.Unready
+	}
+	return false
+}
+
+func (x *Endpoint) GetAsksDocker() bool {
+	if x != nil {
+		return x.AsksDocker
+	}
+	return false
 }
 
 // Followed reports the state of a node's data plane. It is sent after each change.
@@ -5418,7 +5466,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\rown_addresses\x18\v \x03(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\fownAddresses\x12(\n" +
 	"\n" +
 	"disruption\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\n" +
-	"disruption\"\x8b\a\n" +
+	"disruption\"\x9d\n" +
+	"\n" +
 	"\x0fEndpointService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12'\n" +
 	"\x05ports\x18\x02 \x03(\v2\x11.orch.v1.PortSpecR\x05ports\x12\x18\n" +
@@ -5441,7 +5490,12 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"autoscaled\x18\x0f \x01(\bB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\n" +
 	"autoscaled\x12 \n" +
 	"\x06asleep\x18\x10 \x01(\bB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\x06asleep\x12 \n" +
-	"\x06ignore\x18\x11 \x03(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\x06ignore\x1a<\n" +
+	"\x06ignore\x18\x11 \x03(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\x06ignore\x121\n" +
+	"\x0fcompose_project\x18\x19 \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x0ecomposeProject\x12Y\n" +
+	"\rnetwork_names\x18\x1a \x03(\v2*.orch.v1.EndpointService.NetworkNamesEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fnetworkNames\x12S\n" +
+	"\vnamed_since\x18\x1b \x03(\v2(.orch.v1.EndpointService.NamedSinceEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\n" +
+	"namedSince\x12-\n" +
+	"\rserve_unready\x18\x1c \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fserveUnready\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -5450,7 +5504,13 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\x1a:\n" +
 	"\fConfigsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xc1\x03\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\x1a?\n" +
+	"\x11NetworkNamesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
+	"\x0fNamedSinceEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x8c\x04\n" +
 	"\bEndpoint\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -5466,7 +5526,10 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\bstarting\x18\n" +
 	" \x01(\bB\x04\x88\xb5\x18\x03R\bstarting\x12\"\n" +
 	"\tresolvers\x18\v \x03(\tB\x04\x88\xb5\x18\n" +
-	"R\tresolvers\x1a<\n" +
+	"R\tresolvers\x12\"\n" +
+	"\aunready\x18\x14 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\aunready\x12%\n" +
+	"\vasks_docker\x18\x15 \x01(\bB\x04\x88\xb5\x18\fR\n" +
+	"asksDocker\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x01\n" +
@@ -5753,7 +5816,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -5817,56 +5880,58 @@ var file_engine_api_agent_proto_goTypes = []any{
 	nil,                           // 59: orch.v1.EndpointService.AddressesEntry
 	nil,                           // 60: orch.v1.EndpointService.SecretsEntry
 	nil,                           // 61: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 62: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 63: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 64: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 65: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 66: orch.v1.BackupReport
-	(*Wake)(nil),                  // 67: orch.v1.Wake
-	(*TaskStatus)(nil),            // 68: orch.v1.TaskStatus
-	(*Membership)(nil),            // 69: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 70: google.protobuf.Duration
-	(TaskDesired)(0),              // 71: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 72: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 73: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 74: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 75: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 76: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 77: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 78: orch.v1.Tracing
-	(*Maintenance)(nil),           // 79: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 80: orch.v1.RouteSpec
-	(*HostPort)(nil),              // 81: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 82: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 83: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 84: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 85: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 86: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 87: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 88: orch.v1.LoadQuery
-	(*VolumeWork)(nil),            // 89: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 90: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 91: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 92: orch.v1.LoadReport
-	(*Volume)(nil),                // 93: orch.v1.Volume
-	(*BackupRun)(nil),             // 94: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 95: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 96: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 97: orch.v1.HealthCheck
+	nil,                           // 62: orch.v1.EndpointService.NetworkNamesEntry
+	nil,                           // 63: orch.v1.EndpointService.NamedSinceEntry
+	nil,                           // 64: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 65: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 66: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 67: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 68: orch.v1.BackupReport
+	(*Wake)(nil),                  // 69: orch.v1.Wake
+	(*TaskStatus)(nil),            // 70: orch.v1.TaskStatus
+	(*Membership)(nil),            // 71: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 72: google.protobuf.Duration
+	(TaskDesired)(0),              // 73: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 74: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 75: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 76: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 77: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 78: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 79: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 80: orch.v1.Tracing
+	(*Maintenance)(nil),           // 81: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 82: orch.v1.RouteSpec
+	(*HostPort)(nil),              // 83: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 84: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 85: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 86: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 87: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 88: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 89: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 90: orch.v1.LoadQuery
+	(*VolumeWork)(nil),            // 91: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 92: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 93: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 94: orch.v1.LoadReport
+	(*Volume)(nil),                // 95: orch.v1.Volume
+	(*BackupRun)(nil),             // 96: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 97: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 98: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 99: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	64,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	65,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	66,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	67,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
 	47,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	19,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
 	21,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
 	26,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	66,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	67,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	65,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	68,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	68,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	69,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	67,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	70,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
@@ -5874,118 +5939,120 @@ var file_engine_api_agent_proto_depIdxs = []int32{
 	48,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
 	52,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	69,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	71,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
 	46,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	20,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	12,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
 	25,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
 	27,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	70,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	72,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	71,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	72,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	73,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	74,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
 	45,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	11,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	73,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	75,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
 	56,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	74,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	75,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	75,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	68,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	76,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	77,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	77,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
 	57,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
 	58,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	75,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	70,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	77,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	72,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
 	10,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
-	76,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	78,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	17,  // 44: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	18,  // 45: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	16,  // 46: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	15,  // 47: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	14,  // 48: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	77,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	79,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
 	4,   // 50: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
 	13,  // 51: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	78,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	79,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	74,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	80,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	81,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	76,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
 	59,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	80,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	82,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
 	60,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
 	61,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	81,  // 59: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	62,  // 60: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	63,  // 61: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	31,  // 62: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	43,  // 63: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	29,  // 64: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	23,  // 65: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	22,  // 66: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	82,  // 67: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	33,  // 68: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	83,  // 69: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	84,  // 70: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	85,  // 71: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	86,  // 72: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	87,  // 73: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	88,  // 74: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	49,  // 75: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
-	32,  // 76: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	44,  // 77: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	30,  // 78: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	24,  // 79: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	38,  // 80: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	89,  // 81: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	90,  // 82: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	91,  // 83: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	92,  // 84: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	50,  // 85: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	93,  // 86: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	75,  // 87: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	93,  // 88: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	24,  // 89: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	89,  // 90: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	28,  // 91: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	94,  // 92: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	95,  // 93: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 94: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 95: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	70,  // 96: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	96,  // 97: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	97,  // 98: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	70,  // 99: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	70,  // 100: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	75,  // 101: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	70,  // 102: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	75,  // 103: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	36,  // 104: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	37,  // 105: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	75,  // 106: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	39,  // 107: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	41,  // 108: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	34,  // 109: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	42,  // 110: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	35,  // 111: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	40,  // 112: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	34,  // 113: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	75,  // 114: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	70,  // 115: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	75,  // 116: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	51,  // 117: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	75,  // 118: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	75,  // 119: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	54,  // 120: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	75,  // 121: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 122: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	53,  // 123: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 124: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	55,  // 125: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	124, // [124:126] is the sub-list for method output_type
-	122, // [122:124] is the sub-list for method input_type
-	122, // [122:122] is the sub-list for extension type_name
-	122, // [122:122] is the sub-list for extension extendee
-	0,   // [0:122] is the sub-list for field type_name
+	62,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
+	63,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
+	83,  // 61: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	64,  // 62: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	65,  // 63: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	31,  // 64: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	43,  // 65: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	29,  // 66: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	23,  // 67: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	22,  // 68: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	84,  // 69: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	33,  // 70: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	85,  // 71: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	86,  // 72: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	87,  // 73: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	88,  // 74: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	89,  // 75: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	90,  // 76: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	49,  // 77: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	32,  // 78: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	44,  // 79: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	30,  // 80: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	24,  // 81: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	38,  // 82: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	91,  // 83: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	92,  // 84: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	93,  // 85: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	94,  // 86: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	50,  // 87: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	95,  // 88: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	77,  // 89: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	95,  // 90: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	24,  // 91: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	91,  // 92: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	28,  // 93: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	96,  // 94: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	97,  // 95: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 96: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 97: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	72,  // 98: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	98,  // 99: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	99,  // 100: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	72,  // 101: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	72,  // 102: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	77,  // 103: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	72,  // 104: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	77,  // 105: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	36,  // 106: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	37,  // 107: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	77,  // 108: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	39,  // 109: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	41,  // 110: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	34,  // 111: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	42,  // 112: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	35,  // 113: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	40,  // 114: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	34,  // 115: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	77,  // 116: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	72,  // 117: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	77,  // 118: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	51,  // 119: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	77,  // 120: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	77,  // 121: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	54,  // 122: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	77,  // 123: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 124: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	53,  // 125: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 126: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	55,  // 127: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	126, // [126:128] is the sub-list for method output_type
+	124, // [124:126] is the sub-list for method input_type
+	124, // [124:124] is the sub-list for extension type_name
+	124, // [124:124] is the sub-list for extension extendee
+	0,   // [0:124] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -6056,7 +6123,7 @@ func file_engine_api_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   64,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

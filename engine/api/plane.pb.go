@@ -858,15 +858,17 @@ func (x *Zone) GetServices() []*NamedService {
 }
 
 type NamedService struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // in its stack
-	Stack         string                 `protobuf:"bytes,2,opt,name=stack,proto3" json:"stack,omitempty"`
-	Virtual       string                 `protobuf:"bytes,3,opt,name=virtual,proto3" json:"virtual,omitempty"` // address
-	Tasks         []*NamedTask           `protobuf:"bytes,4,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	Ports         []*PortSpec            `protobuf:"bytes,5,rep,name=ports,proto3" json:"ports,omitempty"`
-	Aliases       []string               `protobuf:"bytes,6,rep,name=aliases,proto3" json:"aliases,omitempty"` // further names, for all clients in the network
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // in its stack
+	Stack          string                 `protobuf:"bytes,2,opt,name=stack,proto3" json:"stack,omitempty"`
+	Virtual        string                 `protobuf:"bytes,3,opt,name=virtual,proto3" json:"virtual,omitempty"` // address
+	Tasks          []*NamedTask           `protobuf:"bytes,4,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Ports          []*PortSpec            `protobuf:"bytes,5,rep,name=ports,proto3" json:"ports,omitempty"`
+	Aliases        []string               `protobuf:"bytes,6,rep,name=aliases,proto3" json:"aliases,omitempty"`                                     // further names, for all clients in the network
+	ComposeProject string                 `protobuf:"bytes,7,opt,name=compose_project,json=composeProject,proto3" json:"compose_project,omitempty"` // as in ServiceSpec
+	NamedSince     int64                  `protobuf:"varint,8,opt,name=named_since,json=namedSince,proto3" json:"named_since,omitempty"`            // as in Service; 0: it has no names of Compose in the network
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *NamedService) Reset() {
@@ -941,6 +943,20 @@ func (x *NamedService) GetAliases() []string {
 	return nil
 }
 
+func (x *NamedService) GetComposeProject() string {
+	if x != nil {
+		return x.ComposeProject
+	}
+	return ""
+}
+
+func (x *NamedService) GetNamedSince() int64 {
+	if x != nil {
+		return x.NamedSince
+	}
+	return 0
+}
+
 type NamedTask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Slot          string                 `protobuf:"bytes,1,opt,name=slot,proto3" json:"slot,omitempty"` // key: "1"
@@ -1007,9 +1023,13 @@ type NameClient struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	Networks      []string               `protobuf:"bytes,2,rep,name=networks,proto3" json:"networks,omitempty"`
-	Held          bool                   `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`          // its namespace has no rules for virtual addresses yet: answers with them are delayed
-	Stack         string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`         // its own, whose services it finds by their names alone
-	Resolvers     []string               `protobuf:"bytes,5,rep,name=resolvers,proto3" json:"resolvers,omitempty"` // as TaskSpec.dns
+	Held          bool                   `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`                                                                                                              // its namespace has no rules for virtual addresses yet: answers with them are delayed
+	Stack         string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`                                                                                                             // its own, whose services it finds by their names alone
+	Resolvers     []string               `protobuf:"bytes,5,rep,name=resolvers,proto3" json:"resolvers,omitempty"`                                                                                                     // as TaskSpec.dns
+	Compose       bool                   `protobuf:"varint,6,opt,name=compose,proto3" json:"compose,omitempty"`                                                                                                        // it resolves the names of Compose
+	NetworkNames  map[string]string      `protobuf:"bytes,7,rep,name=network_names,json=networkNames,proto3" json:"network_names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in EndpointService
+	AsksDocker    bool                   `protobuf:"varint,8,opt,name=asks_docker,json=asksDocker,proto3" json:"asks_docker,omitempty"`                                                                                // as in Endpoint
+	Namespace     string                 `protobuf:"bytes,9,opt,name=namespace,proto3" json:"namespace,omitempty"`                                                                                                     // with asks_docker: the path of its network namespace; empty: not known yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1079,6 +1099,34 @@ func (x *NameClient) GetResolvers() []string {
 	return nil
 }
 
+func (x *NameClient) GetCompose() bool {
+	if x != nil {
+		return x.Compose
+	}
+	return false
+}
+
+func (x *NameClient) GetNetworkNames() map[string]string {
+	if x != nil {
+		return x.NetworkNames
+	}
+	return nil
+}
+
+func (x *NameClient) GetAsksDocker() bool {
+	if x != nil {
+		return x.AsksDocker
+	}
+	return false
+}
+
+func (x *NameClient) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
 var File_engine_api_plane_proto protoreflect.FileDescriptor
 
 const file_engine_api_plane_proto_rawDesc = "" +
@@ -1143,25 +1191,36 @@ const file_engine_api_plane_proto_rawDesc = "" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x1a\n" +
 	"\binternal\x18\x04 \x01(\bR\binternal\x12\x16\n" +
 	"\x06subnet\x18\x05 \x01(\tR\x06subnet\x121\n" +
-	"\bservices\x18\x03 \x03(\v2\x15.orch.v1.NamedServiceR\bservices\"\xbf\x01\n" +
+	"\bservices\x18\x03 \x03(\v2\x15.orch.v1.NamedServiceR\bservices\"\x89\x02\n" +
 	"\fNamedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x18\n" +
 	"\avirtual\x18\x03 \x01(\tR\avirtual\x12(\n" +
 	"\x05tasks\x18\x04 \x03(\v2\x12.orch.v1.NamedTaskR\x05tasks\x12'\n" +
 	"\x05ports\x18\x05 \x03(\v2\x11.orch.v1.PortSpecR\x05ports\x12\x18\n" +
-	"\aaliases\x18\x06 \x03(\tR\aaliases\"O\n" +
+	"\aaliases\x18\x06 \x03(\tR\aaliases\x12'\n" +
+	"\x0fcompose_project\x18\a \x01(\tR\x0ecomposeProject\x12\x1f\n" +
+	"\vnamed_since\x18\b \x01(\x03R\n" +
+	"namedSince\"O\n" +
 	"\tNamedTask\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\tR\x04slot\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
-	"\x05ready\x18\x03 \x01(\bR\x05ready\"\x8a\x01\n" +
+	"\x05ready\x18\x03 \x01(\bR\x05ready\"\xf0\x02\n" +
 	"\n" +
 	"NameClient\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1a\n" +
 	"\bnetworks\x18\x02 \x03(\tR\bnetworks\x12\x12\n" +
 	"\x04held\x18\x03 \x01(\bR\x04held\x12\x14\n" +
 	"\x05stack\x18\x04 \x01(\tR\x05stack\x12\x1c\n" +
-	"\tresolvers\x18\x05 \x03(\tR\tresolversB\x15Z\x13orch/engine/api;apib\x06proto3"
+	"\tresolvers\x18\x05 \x03(\tR\tresolvers\x12\x18\n" +
+	"\acompose\x18\x06 \x01(\bR\acompose\x12J\n" +
+	"\rnetwork_names\x18\a \x03(\v2%.orch.v1.NameClient.NetworkNamesEntryR\fnetworkNames\x12\x1f\n" +
+	"\vasks_docker\x18\b \x01(\bR\n" +
+	"asksDocker\x12\x1c\n" +
+	"\tnamespace\x18\t \x01(\tR\tnamespace\x1a?\n" +
+	"\x11NetworkNamesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_plane_proto_rawDescOnce sync.Once
@@ -1175,7 +1234,7 @@ func file_engine_api_plane_proto_rawDescGZIP() []byte {
 	return file_engine_api_plane_proto_rawDescData
 }
 
-var file_engine_api_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_engine_api_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_engine_api_plane_proto_goTypes = []any{
 	(*Overlay)(nil),         // 0: orch.v1.Overlay
 	(*MeshPeer)(nil),        // 1: orch.v1.MeshPeer
@@ -1193,7 +1252,8 @@ var file_engine_api_plane_proto_goTypes = []any{
 	(*NamedService)(nil),    // 13: orch.v1.NamedService
 	(*NamedTask)(nil),       // 14: orch.v1.NamedTask
 	(*NameClient)(nil),      // 15: orch.v1.NameClient
-	(*PortSpec)(nil),        // 16: orch.v1.PortSpec
+	nil,                     // 16: orch.v1.NameClient.NetworkNamesEntry
+	(*PortSpec)(nil),        // 17: orch.v1.PortSpec
 }
 var file_engine_api_plane_proto_depIdxs = []int32{
 	1,  // 0: orch.v1.Overlay.peers:type_name -> orch.v1.MeshPeer
@@ -1208,12 +1268,13 @@ var file_engine_api_plane_proto_depIdxs = []int32{
 	15, // 9: orch.v1.Names.clients:type_name -> orch.v1.NameClient
 	13, // 10: orch.v1.Zone.services:type_name -> orch.v1.NamedService
 	14, // 11: orch.v1.NamedService.tasks:type_name -> orch.v1.NamedTask
-	16, // 12: orch.v1.NamedService.ports:type_name -> orch.v1.PortSpec
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	17, // 12: orch.v1.NamedService.ports:type_name -> orch.v1.PortSpec
+	16, // 13: orch.v1.NameClient.network_names:type_name -> orch.v1.NameClient.NetworkNamesEntry
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_plane_proto_init() }
@@ -1228,7 +1289,7 @@ func file_engine_api_plane_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_plane_proto_rawDesc), len(file_engine_api_plane_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -274,7 +274,13 @@ type ServiceSpec struct {
 	// The engine decides the count, which is Service.scale. `replicas` is then only the first one: min, but at least 1.
 	Autoscale *AutoscaleSpec `protobuf:"bytes,19,opt,name=autoscale,proto3" json:"autoscale,omitempty"`
 	// As VolumeSpec.copies for the folders that its task binds, by the mount's target.
-	FolderCopies  map[string]string `protobuf:"bytes,20,rep,name=folder_copies,json=folderCopies,proto3" json:"folder_copies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	FolderCopies map[string]string `protobuf:"bytes,20,rep,name=folder_copies,json=folderCopies,proto3" json:"folder_copies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Its tasks have and resolve the names that Docker Compose gives in a project of this name.
+	ComposeProject string `protobuf:"bytes,25,opt,name=compose_project,json=composeProject,proto3" json:"compose_project,omitempty"`
+	// With compose_project, in a release: the names that its networks have under Compose, by their names in the stack.
+	NetworkNames map[string]string `protobuf:"bytes,26,rep,name=network_names,json=networkNames,proto3" json:"network_names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// While no task is ready, its name and its published ports lead to the tasks that run.
+	ServeUnready  bool `protobuf:"varint,27,opt,name=serve_unready,json=serveUnready,proto3" json:"serve_unready,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -447,6 +453,27 @@ func (x *ServiceSpec) GetFolderCopies() map[string]string {
 		return x.FolderCopies
 	}
 	return nil
+}
+
+func (x *ServiceSpec) GetComposeProject() string {
+	if x != nil {
+		return x.ComposeProject
+	}
+	return ""
+}
+
+func (x *ServiceSpec) GetNetworkNames() map[string]string {
+	if x != nil {
+		return x.NetworkNames
+	}
+	return nil
+}
+
+func (x *ServiceSpec) GetServeUnready() bool {
+	if x != nil {
+		return x.ServeUnready
+	}
+	return false
 }
 
 // AutoscaleSpec says how the engine sets the count of a replicated service.
@@ -977,8 +1004,11 @@ type TaskSpec struct {
 	Images []*PlatformImage `protobuf:"bytes,44,rep,name=images,proto3" json:"images,omitempty"`
 	// A release has a mount for each VOLUME of the images of the task and its sidecars; see Mount.from_image.
 	KeepImageVolumes bool `protobuf:"varint,45,opt,name=keep_image_volumes,json=keepImageVolumes,proto3" json:"keep_image_volumes,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// In a release, for a service with compose_project that is on networks of Docker: its names there, with placeholders.
+	// Docker's resolver answers the task's queries for names that the cluster doesn't have.
+	DockerAliases []string `protobuf:"bytes,50,rep,name=docker_aliases,json=dockerAliases,proto3" json:"docker_aliases,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskSpec) Reset() {
@@ -1324,6 +1354,13 @@ func (x *TaskSpec) GetKeepImageVolumes() bool {
 		return x.KeepImageVolumes
 	}
 	return false
+}
+
+func (x *TaskSpec) GetDockerAliases() []string {
+	if x != nil {
+		return x.DockerAliases
+	}
+	return nil
 }
 
 // BuildSpec says how a command makes an image on the machine that it runs on. One of context, image and command is set.
@@ -3065,15 +3102,18 @@ func (x *LogPolicy) GetOrigin() string {
 // NetworkSpec is a network that a stack declares, or one that exists already (external): a Docker
 // network of the nodes or, named STACK/NETWORK, a shared network of another stack.
 type NetworkSpec struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Encrypted     bool                   `protobuf:"varint,2,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
-	Internal      bool                   `protobuf:"varint,3,opt,name=internal,proto3" json:"internal,omitempty"`
-	Subnet        string                 `protobuf:"bytes,4,opt,name=subnet,proto3" json:"subnet,omitempty"`
-	External      bool                   `protobuf:"varint,5,opt,name=external,proto3" json:"external,omitempty"`
-	Labels        map[string]string      `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Shared        bool                   `protobuf:"varint,7,opt,name=shared,proto3" json:"shared,omitempty"` // other stacks may join it
-	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Encrypted bool                   `protobuf:"varint,2,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	Internal  bool                   `protobuf:"varint,3,opt,name=internal,proto3" json:"internal,omitempty"`
+	Subnet    string                 `protobuf:"bytes,4,opt,name=subnet,proto3" json:"subnet,omitempty"`
+	External  bool                   `protobuf:"varint,5,opt,name=external,proto3" json:"external,omitempty"`
+	Labels    map[string]string      `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Shared    bool                   `protobuf:"varint,7,opt,name=shared,proto3" json:"shared,omitempty"` // other stacks may join it
+	Origin    string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	// Its name under Compose, by which services with compose_project in other stacks may join it. For the network of
+	// another stack, only the engine sets it: to the name by which it has found the network.
+	ComposeName   string `protobuf:"bytes,8,opt,name=compose_name,json=composeName,proto3" json:"compose_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3160,6 +3200,13 @@ func (x *NetworkSpec) GetShared() bool {
 func (x *NetworkSpec) GetOrigin() string {
 	if x != nil {
 		return x.Origin
+	}
+	return ""
+}
+
+func (x *NetworkSpec) GetComposeName() string {
+	if x != nil {
+		return x.ComposeName
 	}
 	return ""
 }
@@ -4199,7 +4246,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x02on\x18\x03 \x03(\tR\x02on\x12\x16\n" +
 	"\x06format\x18\x04 \x01(\tR\x06format\x12\x1a\n" +
 	"\btemplate\x18\x05 \x01(\tR\btemplate\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x98\b\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x92\n" +
+	"\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x1a\n" +
@@ -4222,11 +4270,17 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06alerts\x18\x11 \x03(\v2\x12.orch.v1.AlertSpecB\x04\x88\xb5\x18\tR\x06alerts\x12(\n" +
 	"\vat_most_one\x18\x12 \x01(\bB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\tatMostOne\x12:\n" +
 	"\tautoscale\x18\x13 \x01(\v2\x16.orch.v1.AutoscaleSpecB\x04\x88\xb5\x18\vR\tautoscale\x12U\n" +
-	"\rfolder_copies\x18\x14 \x03(\v2&.orch.v1.ServiceSpec.FolderCopiesEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\ffolderCopies\x1a9\n" +
+	"\rfolder_copies\x18\x14 \x03(\v2&.orch.v1.ServiceSpec.FolderCopiesEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\ffolderCopies\x121\n" +
+	"\x0fcompose_project\x18\x19 \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x0ecomposeProject\x12U\n" +
+	"\rnetwork_names\x18\x1a \x03(\v2&.orch.v1.ServiceSpec.NetworkNamesEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fnetworkNames\x12-\n" +
+	"\rserve_unready\x18\x1b \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fserveUnready\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
 	"\x11FolderCopiesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
+	"\x11NetworkNamesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfc\x02\n" +
 	"\rAutoscaleSpec\x12\x16\n" +
@@ -4298,7 +4352,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fErrorPagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe0\x0e\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8d\x0f\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\aruntime\x18\x01 \x01(\tR\aruntime\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x1e\n" +
@@ -4359,7 +4413,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"R\x05stdin\x12.\n" +
 	"\x05build\x18+ \x01(\v2\x12.orch.v1.BuildSpecB\x04\x88\xb5\x18\vR\x05build\x124\n" +
 	"\x06images\x18, \x03(\v2\x16.orch.v1.PlatformImageB\x04\x88\xb5\x18\vR\x06images\x126\n" +
-	"\x12keep_image_volumes\x18- \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x10keepImageVolumes\x1a6\n" +
+	"\x12keep_image_volumes\x18- \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x10keepImageVolumes\x12+\n" +
+	"\x0edocker_aliases\x182 \x03(\tB\x04\x88\xb5\x18\fR\rdockerAliases\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4560,7 +4615,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbe\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xeb\x02\n" +
 	"\vNetworkSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tencrypted\x18\x02 \x01(\bR\tencrypted\x12\x1a\n" +
@@ -4569,7 +4624,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\bexternal\x18\x05 \x01(\bR\bexternal\x128\n" +
 	"\x06labels\x18\x06 \x03(\v2 .orch.v1.NetworkSpec.LabelsEntryR\x06labels\x12 \n" +
 	"\x06shared\x18\a \x01(\bB\b\x88\xb5\x18\x05\x98\xb5\x18\x01R\x06shared\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a9\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\x12+\n" +
+	"\fcompose_name\x18\b \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vcomposeName\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc3\x04\n" +
@@ -4680,7 +4736,7 @@ func file_engine_api_spec_proto_rawDescGZIP() []byte {
 	return file_engine_api_spec_proto_rawDescData
 }
 
-var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_engine_api_spec_proto_goTypes = []any{
 	(*StackSpec)(nil),           // 0: orch.v1.StackSpec
 	(*NotifySpec)(nil),          // 1: orch.v1.NotifySpec
@@ -4722,28 +4778,29 @@ var file_engine_api_spec_proto_goTypes = []any{
 	nil,                         // 37: orch.v1.StackSpec.LabelsEntry
 	nil,                         // 38: orch.v1.ServiceSpec.LabelsEntry
 	nil,                         // 39: orch.v1.ServiceSpec.FolderCopiesEntry
-	nil,                         // 40: orch.v1.RouteSpec.HeadersEntry
-	nil,                         // 41: orch.v1.RouteSpec.RequestHeadersEntry
-	nil,                         // 42: orch.v1.RouteSpec.DigestsEntry
-	nil,                         // 43: orch.v1.RouteSpec.ErrorPagesEntry
-	nil,                         // 44: orch.v1.TaskSpec.EnvEntry
-	nil,                         // 45: orch.v1.TaskSpec.SysctlsEntry
-	nil,                         // 46: orch.v1.TaskSpec.UlimitsEntry
-	nil,                         // 47: orch.v1.TaskSpec.ExtraHostsEntry
-	nil,                         // 48: orch.v1.BuildSpec.ArgsEntry
-	nil,                         // 49: orch.v1.BuildSpec.ContextsEntry
-	nil,                         // 50: orch.v1.HealthCheck.HttpHeadersEntry
-	nil,                         // 51: orch.v1.Probe.MarginsEntry
-	nil,                         // 52: orch.v1.LogPolicy.OptionsEntry
-	nil,                         // 53: orch.v1.NetworkSpec.LabelsEntry
-	nil,                         // 54: orch.v1.VolumeSpec.OptionsEntry
-	(*durationpb.Duration)(nil), // 55: google.protobuf.Duration
-	(*Compression)(nil),         // 56: orch.v1.Compression
-	(*Sticky)(nil),              // 57: orch.v1.Sticky
-	(*TaskTls)(nil),             // 58: orch.v1.TaskTls
-	(*Cors)(nil),                // 59: orch.v1.Cors
-	(*ForwardAuth)(nil),         // 60: orch.v1.ForwardAuth
-	(*RateLimit)(nil),           // 61: orch.v1.RateLimit
+	nil,                         // 40: orch.v1.ServiceSpec.NetworkNamesEntry
+	nil,                         // 41: orch.v1.RouteSpec.HeadersEntry
+	nil,                         // 42: orch.v1.RouteSpec.RequestHeadersEntry
+	nil,                         // 43: orch.v1.RouteSpec.DigestsEntry
+	nil,                         // 44: orch.v1.RouteSpec.ErrorPagesEntry
+	nil,                         // 45: orch.v1.TaskSpec.EnvEntry
+	nil,                         // 46: orch.v1.TaskSpec.SysctlsEntry
+	nil,                         // 47: orch.v1.TaskSpec.UlimitsEntry
+	nil,                         // 48: orch.v1.TaskSpec.ExtraHostsEntry
+	nil,                         // 49: orch.v1.BuildSpec.ArgsEntry
+	nil,                         // 50: orch.v1.BuildSpec.ContextsEntry
+	nil,                         // 51: orch.v1.HealthCheck.HttpHeadersEntry
+	nil,                         // 52: orch.v1.Probe.MarginsEntry
+	nil,                         // 53: orch.v1.LogPolicy.OptionsEntry
+	nil,                         // 54: orch.v1.NetworkSpec.LabelsEntry
+	nil,                         // 55: orch.v1.VolumeSpec.OptionsEntry
+	(*durationpb.Duration)(nil), // 56: google.protobuf.Duration
+	(*Compression)(nil),         // 57: orch.v1.Compression
+	(*Sticky)(nil),              // 58: orch.v1.Sticky
+	(*TaskTls)(nil),             // 59: orch.v1.TaskTls
+	(*Cors)(nil),                // 60: orch.v1.Cors
+	(*ForwardAuth)(nil),         // 61: orch.v1.ForwardAuth
+	(*RateLimit)(nil),           // 62: orch.v1.RateLimit
 }
 var file_engine_api_spec_proto_depIdxs = []int32{
 	2,  // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
@@ -4753,7 +4810,7 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	32, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
 	37, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
 	1,  // 6: orch.v1.StackSpec.notify:type_name -> orch.v1.NotifySpec
-	55, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
+	56, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
 	6,  // 8: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
 	12, // 9: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
 	17, // 10: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
@@ -4763,86 +4820,87 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	20, // 14: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
 	38, // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
 	21, // 16: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
-	55, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
+	56, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
 	5,  // 18: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
 	4,  // 19: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
 	3,  // 20: orch.v1.ServiceSpec.autoscale:type_name -> orch.v1.AutoscaleSpec
 	39, // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
-	55, // 22: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
-	55, // 23: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
-	55, // 24: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
-	22, // 25: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
-	55, // 26: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
-	55, // 27: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
-	55, // 28: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
-	40, // 29: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
-	41, // 30: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
-	55, // 31: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
-	42, // 32: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
-	56, // 33: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
-	57, // 34: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
-	43, // 35: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
-	58, // 36: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
-	59, // 37: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
-	60, // 38: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
-	61, // 39: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
-	44, // 40: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
-	13, // 41: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
-	14, // 42: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
-	14, // 43: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
-	15, // 44: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
-	15, // 45: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
-	16, // 46: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
-	55, // 47: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
-	55, // 48: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
-	45, // 49: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
-	46, // 50: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
-	23, // 51: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
-	11, // 52: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
-	10, // 53: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
-	47, // 54: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
-	7,  // 55: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
-	9,  // 56: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
-	48, // 57: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
-	8,  // 58: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
-	49, // 59: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
-	6,  // 60: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
-	55, // 61: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	55, // 62: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	55, // 63: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	55, // 64: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	50, // 65: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
-	55, // 66: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
-	55, // 67: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
-	55, // 68: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
-	55, // 69: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
-	55, // 70: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	55, // 71: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
-	55, // 72: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	55, // 73: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
-	55, // 74: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
-	55, // 75: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
-	55, // 76: orch.v1.Probe.window:type_name -> google.protobuf.Duration
-	51, // 77: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
-	52, // 78: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
-	53, // 79: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
-	54, // 80: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
-	26, // 81: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
-	14, // 82: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
-	55, // 83: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
-	27, // 84: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
-	55, // 85: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
-	55, // 86: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
-	55, // 87: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
-	29, // 88: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	30, // 89: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
-	34, // 90: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	36, // 91: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	92, // [92:92] is the sub-list for method output_type
-	92, // [92:92] is the sub-list for method input_type
-	92, // [92:92] is the sub-list for extension type_name
-	92, // [92:92] is the sub-list for extension extendee
-	0,  // [0:92] is the sub-list for field type_name
+	40, // 22: orch.v1.ServiceSpec.network_names:type_name -> orch.v1.ServiceSpec.NetworkNamesEntry
+	56, // 23: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
+	56, // 24: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
+	56, // 25: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
+	22, // 26: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
+	56, // 27: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
+	56, // 28: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
+	56, // 29: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
+	41, // 30: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
+	42, // 31: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
+	56, // 32: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
+	43, // 33: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
+	57, // 34: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
+	58, // 35: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
+	44, // 36: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
+	59, // 37: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
+	60, // 38: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
+	61, // 39: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
+	62, // 40: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
+	45, // 41: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
+	13, // 42: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
+	14, // 43: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
+	14, // 44: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
+	15, // 45: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
+	15, // 46: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
+	16, // 47: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
+	56, // 48: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
+	56, // 49: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
+	46, // 50: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
+	47, // 51: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
+	23, // 52: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
+	11, // 53: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
+	10, // 54: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
+	48, // 55: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
+	7,  // 56: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
+	9,  // 57: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
+	49, // 58: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
+	8,  // 59: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
+	50, // 60: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
+	6,  // 61: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
+	56, // 62: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	56, // 63: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	56, // 64: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	56, // 65: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	51, // 66: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
+	56, // 67: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
+	56, // 68: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
+	56, // 69: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
+	56, // 70: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
+	56, // 71: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	56, // 72: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
+	56, // 73: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	56, // 74: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
+	56, // 75: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
+	56, // 76: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
+	56, // 77: orch.v1.Probe.window:type_name -> google.protobuf.Duration
+	52, // 78: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
+	53, // 79: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
+	54, // 80: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
+	55, // 81: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
+	26, // 82: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
+	14, // 83: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
+	56, // 84: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
+	27, // 85: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
+	56, // 86: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
+	56, // 87: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
+	56, // 88: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
+	29, // 89: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	30, // 90: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	34, // 91: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	36, // 92: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
+	93, // [93:93] is the sub-list for method output_type
+	93, // [93:93] is the sub-list for method input_type
+	93, // [93:93] is the sub-list for extension type_name
+	93, // [93:93] is the sub-list for extension extendee
+	0,  // [0:93] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }
@@ -4859,7 +4917,7 @@ func file_engine_api_spec_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_spec_proto_rawDesc), len(file_engine_api_spec_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   55,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

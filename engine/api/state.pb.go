@@ -2315,8 +2315,10 @@ type Service struct {
 	ScheduleChangedAt *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=schedule_changed_at,json=scheduleChangedAt,proto3" json:"schedule_changed_at,omitempty"`
 	Scale             *Scale                 `protobuf:"bytes,20,opt,name=scale,proto3" json:"scale,omitempty"`          // only with spec.autoscale; state.Replicas reads it
 	Tolerated         bool                   `protobuf:"varint,21,opt,name=tolerated,proto3" json:"tolerated,omitempty"` // a rollback has set this job's version, so its failure holds up no service
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// With spec.compose_project: since when it has had its names on each network, in Unix nanoseconds by network name.
+	NamedSince    map[string]int64 `protobuf:"bytes,25,rep,name=named_since,json=namedSince,proto3" json:"named_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -2494,6 +2496,13 @@ func (x *Service) GetTolerated() bool {
 		return x.Tolerated
 	}
 	return false
+}
+
+func (x *Service) GetNamedSince() map[string]int64 {
+	if x != nil {
+		return x.NamedSince
+	}
+	return nil
 }
 
 // Scale is the count of a service with autoscale. It is no part of a release.
@@ -6453,7 +6462,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\ttolerated\x18\x06 \x01(\bB\x04\x88\xb5\x18\x02R\ttolerated\x12\x1e\n" +
 	"\askipped\x18\a \x01(\bB\x04\x88\xb5\x18\x02R\askipped\x12:\n" +
 	"\rreason_phrase\x18\b \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12\x18\n" +
-	"\x04kept\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x04kept\"\xbb\a\n" +
+	"\x04kept\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x04kept\"\xc3\b\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x12\n" +
@@ -6481,10 +6490,15 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06alerts\x18\x12 \x03(\v2\x0e.orch.v1.AlertB\x04\x88\xb5\x18\tR\x06alerts\x12P\n" +
 	"\x13schedule_changed_at\x18\x13 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\x11scheduleChangedAt\x12*\n" +
 	"\x05scale\x18\x14 \x01(\v2\x0e.orch.v1.ScaleB\x04\x88\xb5\x18\vR\x05scale\x12\"\n" +
-	"\ttolerated\x18\x15 \x01(\bB\x04\x88\xb5\x18\fR\ttolerated\x1a<\n" +
+	"\ttolerated\x18\x15 \x01(\bB\x04\x88\xb5\x18\fR\ttolerated\x12G\n" +
+	"\vnamed_since\x18\x19 \x03(\v2 .orch.v1.Service.NamedSinceEntryB\x04\x88\xb5\x18\fR\n" +
+	"namedSince\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"w\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
+	"\x0fNamedSinceEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"w\n" +
 	"\x05Scale\x12\x1a\n" +
 	"\x05count\x18\x01 \x01(\x05B\x04\x88\xb5\x18\vR\x05count\x12\x1c\n" +
 	"\x06pinned\x18\x02 \x01(\bB\x04\x88\xb5\x18\vR\x06pinned\x124\n" +
@@ -6945,7 +6959,7 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
@@ -7007,65 +7021,66 @@ var file_engine_api_state_proto_goTypes = []any{
 	nil,                           // 57: orch.v1.Release.OriginsEntry
 	nil,                           // 58: orch.v1.Source.ServicesEntry
 	nil,                           // 59: orch.v1.Service.AddressesEntry
-	nil,                           // 60: orch.v1.Task.AddressesEntry
-	nil,                           // 61: orch.v1.Task.GenerationsEntry
-	nil,                           // 62: orch.v1.Revision.DigestsEntry
-	nil,                           // 63: orch.v1.Op.PlacesEntry
-	(*timestamppb.Timestamp)(nil), // 64: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 65: google.protobuf.Duration
-	(*CiRun)(nil),                 // 66: orch.v1.CiRun
-	(*NetworkSpec)(nil),           // 67: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 68: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 69: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 70: orch.v1.Load
-	(*TaskSpec)(nil),              // 71: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 72: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 73: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 74: orch.v1.Probe
-	(*Change)(nil),                // 75: orch.v1.Change
-	(*Tracing)(nil),               // 76: orch.v1.Tracing
-	(*Maintenance)(nil),           // 77: orch.v1.Maintenance
+	nil,                           // 60: orch.v1.Service.NamedSinceEntry
+	nil,                           // 61: orch.v1.Task.AddressesEntry
+	nil,                           // 62: orch.v1.Task.GenerationsEntry
+	nil,                           // 63: orch.v1.Revision.DigestsEntry
+	nil,                           // 64: orch.v1.Op.PlacesEntry
+	(*timestamppb.Timestamp)(nil), // 65: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 66: google.protobuf.Duration
+	(*CiRun)(nil),                 // 67: orch.v1.CiRun
+	(*NetworkSpec)(nil),           // 68: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 69: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 70: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 71: orch.v1.Load
+	(*TaskSpec)(nil),              // 72: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 73: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 74: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 75: orch.v1.Probe
+	(*Change)(nil),                // 76: orch.v1.Change
+	(*Tracing)(nil),               // 77: orch.v1.Tracing
+	(*Maintenance)(nil),           // 78: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	64,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
 	6,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
 	8,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	4,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	3,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	64,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	65,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
 	54,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
 	5,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	65,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	66,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
 	7,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
 	7,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
 	7,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	64,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	64,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	64,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	64,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	64,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	66,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	64,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	64,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	65,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	65,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	65,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	65,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	65,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	67,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	65,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	65,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
 	55,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
 	12,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	64,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	65,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
 	32,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
 	16,  // 26: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	64,  // 27: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	65,  // 27: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
 	13,  // 28: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
 	14,  // 29: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	67,  // 30: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	64,  // 31: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 30: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	65,  // 31: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
 	17,  // 32: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	64,  // 33: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 33: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
 	56,  // 34: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	64,  // 35: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	68,  // 36: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	64,  // 37: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 38: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	65,  // 35: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	69,  // 36: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	65,  // 37: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 38: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
 	21,  // 39: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
 	57,  // 40: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
 	32,  // 41: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
@@ -7073,116 +7088,117 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	20,  // 43: orch.v1.Release.source:type_name -> orch.v1.Source
 	58,  // 44: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
 	32,  // 45: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	69,  // 46: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	69,  // 47: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	64,  // 48: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 49: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	70,  // 46: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	70,  // 47: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	65,  // 48: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 49: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
 	26,  // 50: orch.v1.Service.run:type_name -> orch.v1.JobRun
 	59,  // 51: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
 	26,  // 52: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
 	26,  // 53: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
 	25,  // 54: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	64,  // 55: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	65,  // 55: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
 	23,  // 56: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	24,  // 57: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	64,  // 58: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	32,  // 59: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	70,  // 60: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	64,  // 61: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	64,  // 62: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	64,  // 63: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	64,  // 64: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	64,  // 65: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	32,  // 66: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	71,  // 67: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 68: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	33,  // 69: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	34,  // 70: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	64,  // 71: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 72: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	64,  // 73: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	60,  // 74: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	64,  // 75: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	31,  // 76: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	32,  // 77: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	32,  // 78: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	32,  // 79: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	32,  // 80: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	61,  // 81: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	64,  // 82: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	30,  // 83: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	62,  // 84: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	64,  // 85: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	32,  // 86: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	64,  // 87: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	64,  // 88: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	32,  // 89: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 90: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	64,  // 91: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	64,  // 92: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	64,  // 93: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	64,  // 94: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	64,  // 95: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	35,  // 96: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	72,  // 97: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	64,  // 98: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	32,  // 99: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	64,  // 100: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	0,   // 101: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	64,  // 102: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	34,  // 103: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	73,  // 104: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	64,  // 105: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 106: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	38,  // 107: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	64,  // 108: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	69,  // 109: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	69,  // 110: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	32,  // 111: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	65,  // 112: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	64,  // 113: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	64,  // 114: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	64,  // 115: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	65,  // 116: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	74,  // 117: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	65,  // 118: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	39,  // 119: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	11,  // 120: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	63,  // 121: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	32,  // 122: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	64,  // 123: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	64,  // 124: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 125: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	64,  // 126: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	42,  // 127: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	75,  // 128: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	64,  // 129: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	66,  // 130: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	64,  // 131: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	48,  // 132: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	46,  // 133: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	76,  // 134: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	77,  // 135: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	53,  // 136: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	53,  // 137: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	64,  // 138: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	64,  // 139: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	52,  // 140: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	53,  // 141: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	64,  // 142: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	47,  // 143: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	64,  // 144: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	64,  // 145: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 146: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	64,  // 147: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	64,  // 148: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	64,  // 149: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	20,  // 150: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	151, // [151:151] is the sub-list for method output_type
-	151, // [151:151] is the sub-list for method input_type
-	151, // [151:151] is the sub-list for extension type_name
-	151, // [151:151] is the sub-list for extension extendee
-	0,   // [0:151] is the sub-list for field type_name
+	60,  // 57: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	24,  // 58: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	65,  // 59: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	32,  // 60: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	71,  // 61: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	65,  // 62: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	65,  // 63: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	65,  // 64: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	65,  // 65: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	65,  // 66: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	32,  // 67: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	72,  // 68: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 69: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	33,  // 70: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	34,  // 71: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	65,  // 72: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 73: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	65,  // 74: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	61,  // 75: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	65,  // 76: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	31,  // 77: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	32,  // 78: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	32,  // 79: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	32,  // 80: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	32,  // 81: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	62,  // 82: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	65,  // 83: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	30,  // 84: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	63,  // 85: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	65,  // 86: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	32,  // 87: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	65,  // 88: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	65,  // 89: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	32,  // 90: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 91: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	65,  // 92: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	65,  // 93: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	65,  // 94: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	65,  // 95: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	65,  // 96: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	35,  // 97: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	73,  // 98: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	65,  // 99: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	32,  // 100: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	65,  // 101: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	0,   // 102: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	65,  // 103: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	34,  // 104: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	74,  // 105: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	65,  // 106: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 107: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	38,  // 108: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	65,  // 109: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	70,  // 110: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	70,  // 111: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	32,  // 112: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	66,  // 113: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	65,  // 114: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	65,  // 115: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	65,  // 116: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	66,  // 117: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	75,  // 118: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	66,  // 119: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	39,  // 120: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	11,  // 121: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	64,  // 122: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	32,  // 123: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	65,  // 124: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	65,  // 125: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 126: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	65,  // 127: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	42,  // 128: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	76,  // 129: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	65,  // 130: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	67,  // 131: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	65,  // 132: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	48,  // 133: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	46,  // 134: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	77,  // 135: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	78,  // 136: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	53,  // 137: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	53,  // 138: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	65,  // 139: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	65,  // 140: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	52,  // 141: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	53,  // 142: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	65,  // 143: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	47,  // 144: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	65,  // 145: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	65,  // 146: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	65,  // 147: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	65,  // 148: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	65,  // 149: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	65,  // 150: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	20,  // 151: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	152, // [152:152] is the sub-list for method output_type
+	152, // [152:152] is the sub-list for method input_type
+	152, // [152:152] is the sub-list for extension type_name
+	152, // [152:152] is the sub-list for extension extendee
+	0,   // [0:152] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -7205,7 +7221,7 @@ func file_engine_api_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   62,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -25,7 +25,9 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"ServiceSpec": {
 		examined:  "task ports depends_on labels routes alerts aliases",
 		elsewhere: "mode replicas autoscale job update rollback", // CheckLimits; strategies' probes when they connect
-		harmless:  "name placement restart reschedule_after at_most_one folder_copies",
+		// The names of Compose have no dots, except for a suffix that the client has declared.
+		harmless: "name placement restart reschedule_after at_most_one folder_copies " +
+			"compose_project network_names serve_unready",
 	},
 	"AutoscaleSpec": {
 		elsewhere: "max policy params_json", // CheckLimits; the probes of policies when they connect
@@ -52,7 +54,8 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"TaskSpec": {
 		examined: "runtime env networks mounts secrets configs cap_add devices gpus privileged sysctls ulimits " +
 			"security_opt log host_ports sidecars pid ipc dns image pull build",
-		elsewhere: "resources images", // CheckLimits; the state only accepts images that the stack has a row for
+		// CheckLimits; the state only accepts images that the stack has a row for; the grant for Docker's network.
+		elsewhere: "resources images docker_aliases",
 		// Users and groups only matter for what is mounted. extra_hosts only names addresses that the task can connect
 		// to anyway.
 		harmless: "entrypoint command user workdir hostname health liveness stop_signal stop_grace drain init " +
@@ -94,8 +97,12 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 		elsewhere: "completions parallelism",
 		harmless:  "schedule retries timeout on_demand time_zone concurrency starting_deadline skips_rollbacks",
 	},
-	"LogPolicy":   {examined: "driver options"},
-	"NetworkSpec": {examined: "name subnet external labels", harmless: "encrypted internal shared"},
+	"LogPolicy": {examined: "driver options"},
+	"NetworkSpec": {
+		examined:  "name subnet external labels",
+		elsewhere: "compose_name", // mayFindNetwork in engine/clusterapi
+		harmless:  "encrypted internal shared",
+	},
 	"VolumeSpec": {
 		examined: "name driver options external formerly",
 		harmless: "on_remove shared owner unpinned backup copies renamed_from files",
