@@ -133,6 +133,7 @@ type Published struct {
 	TrustedProxies []string               `protobuf:"bytes,6,rep,name=trusted_proxies,json=trustedProxies,proto3" json:"trusted_proxies,omitempty"` // CIDRs of the load balancers before the nodes
 	TicketKeys     [][]byte               `protobuf:"bytes,7,rep,name=ticket_keys,json=ticketKeys,proto3" json:"ticket_keys,omitempty"`             // of TLS sessions, as in EndpointRouting
 	Draining       bool                   `protobuf:"varint,8,opt,name=draining,proto3" json:"draining,omitempty"`                                  // as in EndpointRouting
+	DnsPorts       []uint32               `protobuf:"varint,9,rep,packed,name=dns_ports,json=dnsPorts,proto3" json:"dns_ports,omitempty"`           // that the DNS server listens on; empty: 53
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -223,6 +224,13 @@ func (x *Published) GetDraining() bool {
 	return false
 }
 
+func (x *Published) GetDnsPorts() []uint32 {
+	if x != nil {
+		return x.DnsPorts
+	}
+	return nil
+}
+
 // RelayNode is a node, this one included.
 type RelayNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -281,7 +289,8 @@ type RelayTask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Port          uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
-	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"` // host:port
+	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`         // host:port
+	Transparent   *Target                `protobuf:"bytes,4,opt,name=transparent,proto3" json:"transparent,omitempty"` // for the clients of a port that keeps their addresses; unset: they use `address`, too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -335,6 +344,13 @@ func (x *RelayTask) GetAddress() string {
 		return x.Address
 	}
 	return ""
+}
+
+func (x *RelayTask) GetTransparent() *Target {
+	if x != nil {
+		return x.Transparent
+	}
+	return nil
 }
 
 // Admission holds the node's credentials and the CAs that it trusts, all in DER.
@@ -431,6 +447,7 @@ type PublishRequest struct {
 	TicketKeysChanged   bool                   `protobuf:"varint,12,opt,name=ticket_keys_changed,json=ticketKeysChanged,proto3" json:"ticket_keys_changed,omitempty"`
 	TicketKeys          [][]byte               `protobuf:"bytes,13,rep,name=ticket_keys,json=ticketKeys,proto3" json:"ticket_keys,omitempty"` // all, if ticket_keys_changed
 	Draining            bool                   `protobuf:"varint,14,opt,name=draining,proto3" json:"draining,omitempty"`
+	DnsPorts            []uint32               `protobuf:"varint,15,rep,packed,name=dns_ports,json=dnsPorts,proto3" json:"dns_ports,omitempty"` // always complete
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -561,6 +578,13 @@ func (x *PublishRequest) GetDraining() bool {
 		return x.Draining
 	}
 	return false
+}
+
+func (x *PublishRequest) GetDnsPorts() []uint32 {
+	if x != nil {
+		return x.DnsPorts
+	}
+	return nil
 }
 
 type PublishResponse struct {
@@ -1346,7 +1370,7 @@ const file_engine_api_carrier_proto_rawDesc = "" +
 	"\x03pid\x18\x01 \x01(\x05R\x03pid\x12\x18\n" +
 	"\aretired\x18\x02 \x01(\bR\aretired\x12\x1d\n" +
 	"\n" +
-	"relay_port\x18\x03 \x01(\rR\trelayPort\"\xd1\x02\n" +
+	"relay_port\x18\x03 \x01(\rR\trelayPort\"\xee\x02\n" +
 	"\tPublished\x12&\n" +
 	"\x06routes\x18\x01 \x03(\v2\x0e.orch.v1.RouteR\x06routes\x12(\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x12.orch.v1.RelayNodeR\x05nodes\x120\n" +
@@ -1356,20 +1380,22 @@ const file_engine_api_carrier_proto_rawDesc = "" +
 	"\x0ftrusted_proxies\x18\x06 \x03(\tR\x0etrustedProxies\x12\x1f\n" +
 	"\vticket_keys\x18\a \x03(\fR\n" +
 	"ticketKeys\x12\x1a\n" +
-	"\bdraining\x18\b \x01(\bR\bdraining\"1\n" +
+	"\bdraining\x18\b \x01(\bR\bdraining\x12\x1b\n" +
+	"\tdns_ports\x18\t \x03(\rR\bdnsPorts\"1\n" +
 	"\tRelayNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05relay\x18\x02 \x01(\tR\x05relay\"R\n" +
+	"\x05relay\x18\x02 \x01(\tR\x05relay\"\x85\x01\n" +
 	"\tRelayTask\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\"\x83\x01\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x121\n" +
+	"\vtransparent\x18\x04 \x01(\v2\x0f.orch.v1.TargetR\vtransparent\"\x83\x01\n" +
 	"\tAdmission\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12 \n" +
 	"\vcertificate\x18\x02 \x01(\fR\vcertificate\x12\x14\n" +
 	"\x05roots\x18\x03 \x03(\fR\x05roots\x12\x18\n" +
 	"\abridges\x18\x04 \x03(\fR\abridges\x12\x12\n" +
-	"\x04port\x18\x05 \x01(\rR\x04port\"\xd1\x04\n" +
+	"\x04port\x18\x05 \x01(\rR\x04port\"\xee\x04\n" +
 	"\x0ePublishRequest\x12\x12\n" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12&\n" +
 	"\x06routes\x18\x02 \x03(\v2\x0e.orch.v1.RouteR\x06routes\x12(\n" +
@@ -1386,7 +1412,8 @@ const file_engine_api_carrier_proto_rawDesc = "" +
 	"\x13ticket_keys_changed\x18\f \x01(\bR\x11ticketKeysChanged\x12\x1f\n" +
 	"\vticket_keys\x18\r \x03(\fR\n" +
 	"ticketKeys\x12\x1a\n" +
-	"\bdraining\x18\x0e \x01(\bR\bdraining\"\x11\n" +
+	"\bdraining\x18\x0e \x01(\bR\bdraining\x12\x1b\n" +
+	"\tdns_ports\x18\x0f \x03(\rR\bdnsPorts\"\x11\n" +
 	"\x0fPublishResponse\"\x11\n" +
 	"\x0fResolveResponse\"#\n" +
 	"\rAdmitResponse\x12\x12\n" +
@@ -1497,62 +1524,64 @@ var file_engine_api_carrier_proto_goTypes = []any{
 	nil,                      // 26: orch.v1.CarrierEvent.MovedEntry
 	(*Route)(nil),            // 27: orch.v1.Route
 	(*NameCertificate)(nil),  // 28: orch.v1.NameCertificate
-	(*ServiceTraffic)(nil),   // 29: orch.v1.ServiceTraffic
-	(*Wake)(nil),             // 30: orch.v1.Wake
-	(*ClosedPort)(nil),       // 31: orch.v1.ClosedPort
-	(*Names)(nil),            // 32: orch.v1.Names
-	(*TrafficQuery)(nil),     // 33: orch.v1.TrafficQuery
-	(*LoadQuery)(nil),        // 34: orch.v1.LoadQuery
-	(*TrafficCount)(nil),     // 35: orch.v1.TrafficCount
-	(*LoadReport)(nil),       // 36: orch.v1.LoadReport
+	(*Target)(nil),           // 29: orch.v1.Target
+	(*ServiceTraffic)(nil),   // 30: orch.v1.ServiceTraffic
+	(*Wake)(nil),             // 31: orch.v1.Wake
+	(*ClosedPort)(nil),       // 32: orch.v1.ClosedPort
+	(*Names)(nil),            // 33: orch.v1.Names
+	(*TrafficQuery)(nil),     // 34: orch.v1.TrafficQuery
+	(*LoadQuery)(nil),        // 35: orch.v1.LoadQuery
+	(*TrafficCount)(nil),     // 36: orch.v1.TrafficCount
+	(*LoadReport)(nil),       // 37: orch.v1.LoadReport
 }
 var file_engine_api_carrier_proto_depIdxs = []int32{
 	27, // 0: orch.v1.Published.routes:type_name -> orch.v1.Route
 	3,  // 1: orch.v1.Published.nodes:type_name -> orch.v1.RelayNode
 	4,  // 2: orch.v1.Published.reachable:type_name -> orch.v1.RelayTask
 	28, // 3: orch.v1.Published.certificates:type_name -> orch.v1.NameCertificate
-	27, // 4: orch.v1.PublishRequest.routes:type_name -> orch.v1.Route
-	27, // 5: orch.v1.PublishRequest.removed:type_name -> orch.v1.Route
-	3,  // 6: orch.v1.PublishRequest.nodes:type_name -> orch.v1.RelayNode
-	4,  // 7: orch.v1.PublishRequest.reachable:type_name -> orch.v1.RelayTask
-	28, // 8: orch.v1.PublishRequest.certificates:type_name -> orch.v1.NameCertificate
-	24, // 9: orch.v1.InFlightResponse.tasks:type_name -> orch.v1.InFlightResponse.TasksEntry
-	29, // 10: orch.v1.TotalsResponse.services:type_name -> orch.v1.ServiceTraffic
-	25, // 11: orch.v1.Inspection.unreached:type_name -> orch.v1.Inspection.UnreachedEntry
-	19, // 12: orch.v1.CarrierEvent.records:type_name -> orch.v1.LogRecord
-	18, // 13: orch.v1.CarrierEvent.closed:type_name -> orch.v1.ClosedPorts
-	26, // 14: orch.v1.CarrierEvent.moved:type_name -> orch.v1.CarrierEvent.MovedEntry
-	30, // 15: orch.v1.CarrierEvent.wake:type_name -> orch.v1.Wake
-	31, // 16: orch.v1.ClosedPorts.ports:type_name -> orch.v1.ClosedPort
-	0,  // 17: orch.v1.CarrierService.Hello:input_type -> orch.v1.HelloRequest
-	6,  // 18: orch.v1.CarrierService.Publish:input_type -> orch.v1.PublishRequest
-	32, // 19: orch.v1.CarrierService.Resolve:input_type -> orch.v1.Names
-	5,  // 20: orch.v1.CarrierService.Admit:input_type -> orch.v1.Admission
-	10, // 21: orch.v1.CarrierService.InFlight:input_type -> orch.v1.InFlightRequest
-	33, // 22: orch.v1.CarrierService.Traffic:input_type -> orch.v1.TrafficQuery
-	12, // 23: orch.v1.CarrierService.Totals:input_type -> orch.v1.TotalsRequest
-	34, // 24: orch.v1.CarrierService.Load:input_type -> orch.v1.LoadQuery
-	14, // 25: orch.v1.CarrierService.Inspect:input_type -> orch.v1.InspectRequest
-	16, // 26: orch.v1.CarrierService.Watch:input_type -> orch.v1.WatchRequest
-	20, // 27: orch.v1.CarrierService.Retire:input_type -> orch.v1.RetireRequest
-	22, // 28: orch.v1.CarrierService.End:input_type -> orch.v1.EndRequest
-	1,  // 29: orch.v1.CarrierService.Hello:output_type -> orch.v1.HelloResponse
-	7,  // 30: orch.v1.CarrierService.Publish:output_type -> orch.v1.PublishResponse
-	8,  // 31: orch.v1.CarrierService.Resolve:output_type -> orch.v1.ResolveResponse
-	9,  // 32: orch.v1.CarrierService.Admit:output_type -> orch.v1.AdmitResponse
-	11, // 33: orch.v1.CarrierService.InFlight:output_type -> orch.v1.InFlightResponse
-	35, // 34: orch.v1.CarrierService.Traffic:output_type -> orch.v1.TrafficCount
-	13, // 35: orch.v1.CarrierService.Totals:output_type -> orch.v1.TotalsResponse
-	36, // 36: orch.v1.CarrierService.Load:output_type -> orch.v1.LoadReport
-	15, // 37: orch.v1.CarrierService.Inspect:output_type -> orch.v1.Inspection
-	17, // 38: orch.v1.CarrierService.Watch:output_type -> orch.v1.CarrierEvent
-	21, // 39: orch.v1.CarrierService.Retire:output_type -> orch.v1.RetireResponse
-	23, // 40: orch.v1.CarrierService.End:output_type -> orch.v1.EndResponse
-	29, // [29:41] is the sub-list for method output_type
-	17, // [17:29] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	29, // 4: orch.v1.RelayTask.transparent:type_name -> orch.v1.Target
+	27, // 5: orch.v1.PublishRequest.routes:type_name -> orch.v1.Route
+	27, // 6: orch.v1.PublishRequest.removed:type_name -> orch.v1.Route
+	3,  // 7: orch.v1.PublishRequest.nodes:type_name -> orch.v1.RelayNode
+	4,  // 8: orch.v1.PublishRequest.reachable:type_name -> orch.v1.RelayTask
+	28, // 9: orch.v1.PublishRequest.certificates:type_name -> orch.v1.NameCertificate
+	24, // 10: orch.v1.InFlightResponse.tasks:type_name -> orch.v1.InFlightResponse.TasksEntry
+	30, // 11: orch.v1.TotalsResponse.services:type_name -> orch.v1.ServiceTraffic
+	25, // 12: orch.v1.Inspection.unreached:type_name -> orch.v1.Inspection.UnreachedEntry
+	19, // 13: orch.v1.CarrierEvent.records:type_name -> orch.v1.LogRecord
+	18, // 14: orch.v1.CarrierEvent.closed:type_name -> orch.v1.ClosedPorts
+	26, // 15: orch.v1.CarrierEvent.moved:type_name -> orch.v1.CarrierEvent.MovedEntry
+	31, // 16: orch.v1.CarrierEvent.wake:type_name -> orch.v1.Wake
+	32, // 17: orch.v1.ClosedPorts.ports:type_name -> orch.v1.ClosedPort
+	0,  // 18: orch.v1.CarrierService.Hello:input_type -> orch.v1.HelloRequest
+	6,  // 19: orch.v1.CarrierService.Publish:input_type -> orch.v1.PublishRequest
+	33, // 20: orch.v1.CarrierService.Resolve:input_type -> orch.v1.Names
+	5,  // 21: orch.v1.CarrierService.Admit:input_type -> orch.v1.Admission
+	10, // 22: orch.v1.CarrierService.InFlight:input_type -> orch.v1.InFlightRequest
+	34, // 23: orch.v1.CarrierService.Traffic:input_type -> orch.v1.TrafficQuery
+	12, // 24: orch.v1.CarrierService.Totals:input_type -> orch.v1.TotalsRequest
+	35, // 25: orch.v1.CarrierService.Load:input_type -> orch.v1.LoadQuery
+	14, // 26: orch.v1.CarrierService.Inspect:input_type -> orch.v1.InspectRequest
+	16, // 27: orch.v1.CarrierService.Watch:input_type -> orch.v1.WatchRequest
+	20, // 28: orch.v1.CarrierService.Retire:input_type -> orch.v1.RetireRequest
+	22, // 29: orch.v1.CarrierService.End:input_type -> orch.v1.EndRequest
+	1,  // 30: orch.v1.CarrierService.Hello:output_type -> orch.v1.HelloResponse
+	7,  // 31: orch.v1.CarrierService.Publish:output_type -> orch.v1.PublishResponse
+	8,  // 32: orch.v1.CarrierService.Resolve:output_type -> orch.v1.ResolveResponse
+	9,  // 33: orch.v1.CarrierService.Admit:output_type -> orch.v1.AdmitResponse
+	11, // 34: orch.v1.CarrierService.InFlight:output_type -> orch.v1.InFlightResponse
+	36, // 35: orch.v1.CarrierService.Traffic:output_type -> orch.v1.TrafficCount
+	13, // 36: orch.v1.CarrierService.Totals:output_type -> orch.v1.TotalsResponse
+	37, // 37: orch.v1.CarrierService.Load:output_type -> orch.v1.LoadReport
+	15, // 38: orch.v1.CarrierService.Inspect:output_type -> orch.v1.Inspection
+	17, // 39: orch.v1.CarrierService.Watch:output_type -> orch.v1.CarrierEvent
+	21, // 40: orch.v1.CarrierService.Retire:output_type -> orch.v1.RetireResponse
+	23, // 41: orch.v1.CarrierService.End:output_type -> orch.v1.EndResponse
+	30, // [30:42] is the sub-list for method output_type
+	18, // [18:30] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_carrier_proto_init() }

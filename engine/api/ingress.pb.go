@@ -698,6 +698,8 @@ type Target struct {
 	Udp           bool                   `protobuf:"varint,6,opt,name=udp,proto3" json:"udp,omitempty"`
 	Fresh         bool                   `protobuf:"varint,7,opt,name=fresh,proto3" json:"fresh,omitempty"` // it runs the version that is being rolled out
 	Version       string                 `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"`
+	Transparent   bool                   `protobuf:"varint,9,opt,name=transparent,proto3" json:"transparent,omitempty"` // connections come from their client's address
+	Unrouted      bool                   `protobuf:"varint,10,opt,name=unrouted,proto3" json:"unrouted,omitempty"`      // with transparent: the task has no route to clients, so all come from the stand-in address
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -788,6 +790,20 @@ func (x *Target) GetVersion() string {
 	return ""
 }
 
+func (x *Target) GetTransparent() bool {
+	if x != nil {
+		return x.Transparent
+	}
+	return false
+}
+
+func (x *Target) GetUnrouted() bool {
+	if x != nil {
+		return x.Unrouted
+	}
+	return false
+}
+
 var File_engine_api_ingress_proto protoreflect.FileDescriptor
 
 const file_engine_api_ingress_proto_rawDesc = "" +
@@ -874,7 +890,7 @@ const file_engine_api_ingress_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n" +
 	"\x05token\x18\x04 \x01(\tR\x05token\x12$\n" +
-	"\rauthorization\x18\x05 \x01(\tR\rauthorization\"\xbf\x01\n" +
+	"\rauthorization\x18\x05 \x01(\tR\rauthorization\"\xfd\x01\n" +
 	"\x06Target\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -883,7 +899,10 @@ const file_engine_api_ingress_proto_rawDesc = "" +
 	"\x04port\x18\x05 \x01(\rR\x04port\x12\x10\n" +
 	"\x03udp\x18\x06 \x01(\bR\x03udp\x12\x14\n" +
 	"\x05fresh\x18\a \x01(\bR\x05fresh\x12\x18\n" +
-	"\aversion\x18\b \x01(\tR\aversionB\x15Z\x13orch/engine/api;apib\x06proto3"
+	"\aversion\x18\b \x01(\tR\aversion\x12 \n" +
+	"\vtransparent\x18\t \x01(\bR\vtransparent\x12\x1a\n" +
+	"\bunrouted\x18\n" +
+	" \x01(\bR\bunroutedB\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_ingress_proto_rawDescOnce sync.Once

@@ -1778,9 +1778,12 @@ type PortSpec struct {
 	HostIp        string                 `protobuf:"bytes,5,opt,name=host_ip,json=hostIp,proto3" json:"host_ip,omitempty"`
 	ProxyProtocol bool                   `protobuf:"varint,6,opt,name=proxy_protocol,json=proxyProtocol,proto3" json:"proxy_protocol,omitempty"`
 	Name          string                 `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
-	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Connections to the published port reach the task from their client's address. The service's status names the nodes
+	// that can't do that.
+	KeepClientAddress bool   `protobuf:"varint,8,opt,name=keep_client_address,json=keepClientAddress,proto3" json:"keep_client_address,omitempty"`
+	Origin            string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *PortSpec) Reset() {
@@ -1860,6 +1863,13 @@ func (x *PortSpec) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *PortSpec) GetKeepClientAddress() bool {
+	if x != nil {
+		return x.KeepClientAddress
+	}
+	return false
 }
 
 func (x *PortSpec) GetOrigin() string {
@@ -4468,7 +4478,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\rR\x06target\x12\x1a\n" +
 	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x17\n" +
-	"\ahost_ip\x18\x04 \x01(\tR\x06hostIp\"\xd8\x01\n" +
+	"\ahost_ip\x18\x04 \x01(\tR\x06hostIp\"\x92\x02\n" +
 	"\bPortSpec\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\rR\x06target\x12\x18\n" +
 	"\apublish\x18\x02 \x01(\rR\apublish\x12\x1a\n" +
@@ -4476,7 +4486,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x04mode\x18\x04 \x01(\tR\x04mode\x12\x17\n" +
 	"\ahost_ip\x18\x05 \x01(\tR\x06hostIp\x12%\n" +
 	"\x0eproxy_protocol\x18\x06 \x01(\bR\rproxyProtocol\x12\x12\n" +
-	"\x04name\x18\a \x01(\tR\x04name\x12\x16\n" +
+	"\x04name\x18\a \x01(\tR\x04name\x128\n" +
+	"\x13keep_client_address\x18\b \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x11keepClientAddress\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xa9\x03\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x16\n" +

@@ -70,7 +70,10 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"PlatformImage": {elsewhere: "id", harmless: "platform"},
 	"Sidecar":       {examined: "task", harmless: "name start restart"},
 	"HostPort":      {examined: "port protocol", harmless: "target host_ip"},
-	"PortSpec":      {examined: "publish protocol mode host_ip", harmless: "target proxy_protocol name"},
+	"PortSpec": {
+		examined: "publish protocol mode host_ip",
+		harmless: "target proxy_protocol name keep_client_address",
+	},
 	"Mount": {
 		examined: "type source read_only create",
 		harmless: "target size shared mode unpinned alias from_image flags uid gid",
