@@ -26,6 +26,7 @@ func (c *call) task() *api.TaskSpec {
 		Sysctls: c.dict("sysctls"), Ulimits: c.dict("ulimits"), Log: get[*api.LogPolicy](c, "log"),
 	}
 	t.Image, t.Build = c.taskImage()
+	t.KeepImageVolumes = c.bool("keep_image_volumes")
 	if t.Runtime == "" {
 		t.Runtime = api.RuntimeProcess
 		if t.Image != "" {
@@ -170,5 +171,5 @@ func (c *call) runtimeRules(s *api.ServiceSpec) {
 			c.errorf("mounts", "tmpfs works with runtime \"docker\" only")
 		}
 	}
-	t.Image, t.Build, t.Networks, t.Pull = "", nil, nil, ""
+	t.Image, t.Build, t.Networks, t.Pull, t.KeepImageVolumes = "", nil, nil, "", false
 }

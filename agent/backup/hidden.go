@@ -12,12 +12,19 @@ import (
 )
 
 // Docker gives a container a volume of its own for each VOLUME of its image at which nothing is mounted, even inside a
-// mount. What the task writes there isn't in the mounted volume, and is deleted with the task.
+// mount. What the task writes there isn't in the mounted volume, and is deleted with the task, unless the engine has
+// added a volume for it.
 
 // hiddenData returns an error if a running task has files in a VOLUME that hides a part of a volume. An unused one does
 // no harm, as that of PostgreSQL 17 with another PGDATA.
 func hiddenData(run *api.BackupRun, spec *api.TaskSpec, volume string, unmounted []string, pid int) error {
-	for _, path := range unmounted {
+	paths := slices.Clone(unmounted)
+	for _, m := range spec.Mounts {
+		if m.FromImage {
+			paths = append(paths, m.Target)
+		}
+	}
+	for i, path := range paths {
 		if !isInVolume(spec, volume, path) || isBlank(fmt.Sprintf("/proc/%d/root%s/", pid, path)) {
 			continue
 		}
@@ -25,9 +32,13 @@ func hiddenData(run *api.BackupRun, spec *api.TaskSpec, volume string, unmounted
 		if run.Backup.GetSpec().GetConsistency() == api.ConsistencyDump {
 			save, back = "run `orch backup run "+run.Subject+"`", "restore with `--backup ID`"
 		}
-		return fmt.Errorf("the image's VOLUME %s hides volume %q, so the data there is deleted with each task: %s, "+
+		fate := "is deleted with each task"
+		if i >= len(unmounted) {
+			fate = "isn't in that volume"
+		}
+		return fmt.Errorf("the image's VOLUME %s hides volume %q, so the data there %s: %s, "+
 			"then mount the volume at exactly that path (for PostgreSQL, set PGDATA to a new folder in it), and %s; "+
-			"or mount tmpfs() there if that data may be lost", path, volume, save, back)
+			"or mount tmpfs() there if that data may be lost", path, volume, fate, save, back)
 	}
 	return nil
 }

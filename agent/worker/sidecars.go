@@ -109,6 +109,7 @@ func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) 
 	if !task.Holds(s.Sidecar) {
 		wanted, _ := c.a.revisions()
 		spec.Mounts, as.Volumes, as.Revision, as.Files = t.Spec.Mounts, t.Volumes, wanted.ID, wanted.Files
+		spec.KeepImageVolumes = t.Spec.KeepImageVolumes
 		if spec.GetHealth().GetType() != api.HealthNone {
 			spec.Liveness = spec.Health // it is restarted if it stays unhealthy; the check of an image doesn't do that
 		}

@@ -48,7 +48,14 @@ func (s *Server) FindImages(
 	for _, build := range builds {
 		build.Images, build.Offered = s.withoutLost(ctx, build.Images), s.withoutLost(ctx, build.Offered)
 	}
-	return connect.NewResponse(&api.FindImagesResponse{Builds: builds}), nil
+	out := &api.FindImagesResponse{Builds: builds}
+	if r.Msg.LookUp {
+		if err := access.MayRunImages(v, ca.From(ctx), stack); err != nil {
+			return nil, err
+		}
+		out.Lookups = s.drafts().LookUpImages(ctx, stack)
+	}
+	return connect.NewResponse(out), nil
 }
 
 // withoutLost leaves out the images that no engine or node has, which have to be built and pushed again.

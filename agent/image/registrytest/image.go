@@ -40,7 +40,12 @@ func digest(data []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(
 
 // Put stores an image of executable files under a tag and returns its digest. Like the official images, it is an index
 // with a manifest for each platform, here only this machine's. An earlier image of that tag keeps its digest.
-func (r *Registry) Put(repository, tag string, files map[string][]byte) string {
+// volumes are its VOLUMEs.
+func (r *Registry) Put(repository, tag string, files map[string][]byte, volumes ...string) string {
+	declared := object{}
+	for _, path := range volumes {
+		declared[path] = object{}
+	}
 	var archive, compressed bytes.Buffer
 	w := tar.NewWriter(&archive)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -54,7 +59,7 @@ func (r *Registry) Put(repository, tag string, files map[string][]byte) string {
 
 	layer := newContent(ocispec.MediaTypeImageLayerGzip, compressed.Bytes())
 	config := newDocument(ocispec.MediaTypeImageConfig, object{
-		"os": "linux", "architecture": runtime.GOARCH, "config": object{},
+		"os": "linux", "architecture": runtime.GOARCH, "config": object{"Volumes": declared},
 		"rootfs": object{"type": "layers", "diff_ids": []string{digest(archive.Bytes())}},
 	})
 	manifest := newDocument(ocispec.MediaTypeImageManifest, object{

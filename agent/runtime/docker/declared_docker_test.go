@@ -3,6 +3,7 @@ package docker_test
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/docker/docker/api/types/container"
@@ -71,6 +72,10 @@ func TestWhatAnImageDeclares(t *testing.T) {
 		}
 		if _, err := c.VolumeInspect(t.Context(), is.Mounts[0].Name); err == nil {
 			t.Error("its volume is left")
+		}
+		run.Spec.KeepImageVolumes = true
+		if _, err := rt.Start(t.Context(), run); err == nil || !strings.Contains(err.Error(), "VOLUME /data") {
+			t.Errorf("a task that is to keep its data, but has no mount for it: %v", err)
 		}
 	}
 }

@@ -22,7 +22,8 @@ const (
 )
 
 // Resolve returns the current digest of an image's tag: from its registry, or else from this node. An image that was
-// built on this node and never pushed has none, and it takes precedence unless the pull policy is "always".
+// built on this node and never pushed has none, and it takes precedence unless the pull policy is "always". If the
+// query says so, it describes the image instead.
 func (r *Runtime) Resolve(ctx context.Context, q *api.ImageQuery) *api.ImageDigest {
 	timeout := resolveTimeout
 	if q.Pull == api.PullAlways {
@@ -34,6 +35,9 @@ func (r *Runtime) Resolve(ctx context.Context, q *api.ImageQuery) *api.ImageDige
 	if err != nil {
 		return &api.ImageDigest{Problem: fmt.Sprintf("invalid image name: %v", err)}
 	}
+	if q.Describe {
+		return r.describe(ctx, image, q)
+	}
 	own, err := r.localImage(ctx, image)
 	if err != nil {
 		return &api.ImageDigest{Problem: r.plain(err).Error()}
@@ -42,7 +46,9 @@ func (r *Runtime) Resolve(ctx context.Context, q *api.ImageQuery) *api.ImageDige
 	switch {
 	case q.Pull != api.PullAlways && own.origin == originBuilt:
 		return own.describe(&api.ImageDigest{Local: true})
-	case q.LocalOnly && !mayBeBuilt:
+	case q.Pull == api.PullNever && own.origin == originNone:
+		return &api.ImageDigest{Problem: "it doesn't have the image, which is never pulled", Absent: true}
+	case q.LocalOnly && !mayBeBuilt, q.Pull == api.PullNever:
 		return own.describe(&api.ImageDigest{Digest: own.digest(), Problem: "the registry was not asked"})
 	}
 	login, err := r.login(ctx, reference.Domain(image), q.Stack, q.Credential)
@@ -65,7 +71,7 @@ func (r *Runtime) Resolve(ctx context.Context, q *api.ImageQuery) *api.ImageDige
 	case mayBeBuilt && isDenied(err), q.Pull != api.PullAlways && own.origin != originNone && absent(err):
 		return own.describe(&api.ImageDigest{Local: true}) // Docker Hub denies access to what doesn't exist
 	}
-	return own.describe(&api.ImageDigest{Digest: own.digest(), Problem: err.Error()})
+	return own.describe(&api.ImageDigest{Digest: own.digest(), Problem: err.Error(), Absent: absent(err)})
 }
 
 // registryDigest returns the digest of an image in its registry. If a HEAD request is inconclusive, Docker is asked

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	cerrdefs "github.com/containerd/errdefs"
@@ -24,40 +25,71 @@ var manifestTypes = strings.Join([]string{
 // head returns the digest of an image with a HEAD request, which registries don't count as a pull. Docker's API has
 // no such call, so the agent sends the request itself, with the daemon's settings.
 func (r *Runtime) head(ctx context.Context, image reference.Named, login registry.AuthConfig) (string, error) {
-	if host := r.docker.DaemonHost(); !strings.HasPrefix(host, "unix://") {
-		return "", fmt.Errorf("the daemon at %s may reach other registries than the agent", host)
-	}
-	info, err := r.docker.Info(ctx)
+	rs, err := r.registries(ctx)
 	if err != nil {
-		return "", r.plain(err)
+		return "", err
 	}
-	rs := newRegistries(info)
 	return rs.head(ctx, rs.endpoints(ctx, reference.Domain(image)), image, login)
 }
 
-// head tries endpoints in turn. It continues after any failure of a mirror, and after a failure to connect.
+func (r *Runtime) registries(ctx context.Context) (registries, error) {
+	if host := r.docker.DaemonHost(); !strings.HasPrefix(host, "unix://") {
+		return registries{}, fmt.Errorf("the daemon at %s may reach other registries than the agent", host)
+	}
+	info, err := r.docker.Info(ctx)
+	return newRegistries(info), r.plain(err)
+}
+
 func (rs registries) head(
 	ctx context.Context, endpoints []endpoint, image reference.Named, login registry.AuthConfig,
 ) (digest string, err error) {
+	err = rs.try(ctx, endpoints, image, login, func(repo repository) error {
+		response, err := repo.request(ctx, http.MethodHead, "manifests", tagOrDigest(image))
+		if err != nil {
+			return err
+		}
+		response.Body.Close()
+		sent := response.Header.Get("Docker-Content-Digest")
+		if _, err := reference.Parse("image@" + sent); err != nil {
+			return fmt.Errorf("%s sends no digest in response to HEAD", repo.url.Host)
+		}
+		digest = sent
+		return nil
+	})
+	return digest, err
+}
+
+// repository is that of an image at one endpoint.
+type repository struct {
+	client *auth.Client
+	url    *url.URL
+}
+
+// try uses the repository of an image at endpoints in turn. It continues after any failure of a mirror, and after a
+// failure to connect.
+func (rs registries) try(
+	ctx context.Context, endpoints []endpoint, image reference.Named, login registry.AuthConfig,
+	use func(repository) error,
+) (err error) {
 	for _, e := range endpoints {
-		digest, err = rs.headAt(ctx, e, image, login)
+		err = rs.tryAt(e, image, login, use)
 		var status *statusError
 		if err == nil || ctx.Err() != nil || !e.isMirror && errors.As(err, &status) {
 			break
 		}
 	}
-	return digest, err
+	return err
 }
 
-func (rs registries) headAt(
-	ctx context.Context, e endpoint, image reference.Named, login registry.AuthConfig,
-) (string, error) {
+func (rs registries) tryAt(
+	e endpoint, image reference.Named, login registry.AuthConfig, use func(repository) error,
+) error {
 	transport, err := rs.transport(e)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer transport.CloseIdleConnections()
-	client := &auth.Client{Client: &http.Client{Transport: transport}, ClientID: "orch"}
+	client := &auth.Client{Client: &http.Client{Transport: transport}, ClientID: "orch", Cache: auth.NewCache()}
 	client.SetUserAgent("orch")
 	if !e.isMirror { // the credentials are for Docker Hub alone
 		client.Credential = auth.StaticCredential(e.url.Host, auth.Credential{
@@ -65,31 +97,32 @@ func (rs registries) headAt(
 			RefreshToken: login.IdentityToken, AccessToken: login.RegistryToken,
 		})
 	}
-	url := e.url.JoinPath("v2", reference.Path(image), "manifests", tagOrDigest(image))
-	request, err := http.NewRequestWithContext(ctx, http.MethodHead, url.String(), nil)
+	return use(repository{client, e.url.JoinPath("v2", reference.Path(image))})
+}
+
+// request returns the response for a manifest or a blob if it is a success.
+func (repo repository) request(ctx context.Context, method, kind, name string) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, method, repo.url.JoinPath(kind, name).String(), nil)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	request.Header.Set("Accept", manifestTypes)
-	response, err := client.Do(request)
+	if kind == "manifests" {
+		request.Header.Set("Accept", manifestTypes)
+	}
+	response, err := repo.client.Do(request)
 	var refused *errcode.ErrorResponse // by the token server
 	switch {
 	case errors.As(err, &refused):
-		return "", &statusError{refused.URL.Host, refused.StatusCode}
+		return nil, &statusError{refused.URL.Host, refused.StatusCode}
 	case errors.Is(err, auth.ErrBasicCredentialNotFound):
-		return "", &statusError{e.url.Host, http.StatusUnauthorized}
+		return nil, &statusError{repo.url.Host, http.StatusUnauthorized}
 	case err != nil:
-		return "", err
+		return nil, err
+	case response.StatusCode != http.StatusOK:
+		response.Body.Close()
+		return nil, &statusError{repo.url.Host, response.StatusCode}
 	}
-	response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return "", &statusError{e.url.Host, response.StatusCode}
-	}
-	digest := response.Header.Get("Docker-Content-Digest")
-	if _, err := reference.Parse("image@" + digest); err != nil {
-		return "", fmt.Errorf("%s sends no digest in response to HEAD", e.url.Host)
-	}
-	return digest, nil
+	return response, nil
 }
 
 func tagOrDigest(image reference.Named) string {

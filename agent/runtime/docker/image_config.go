@@ -2,17 +2,20 @@ package docker
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"hash/fnv"
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/image"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"orch/agent/task"
 	"orch/engine/api"
 )
 
@@ -78,15 +81,46 @@ func given(d time.Duration) *durationpb.Duration {
 // unmounted returns the paths for which Docker has created a volume of a container's own, as its image asks for one and
 // nothing is mounted there. Remove deletes these volumes.
 func unmounted(c container.InspectResponse) []string {
+	return withoutMounted(slices.Sorted(maps.Keys(c.Config.Volumes)), c.HostConfig)
+}
+
+// withoutMounted returns the paths at which a container mounts nothing.
+func withoutMounted(paths []string, host *container.HostConfig) (all []string) {
 	mounted := map[string]bool{}
-	for _, m := range c.HostConfig.Mounts {
+	for _, m := range host.Mounts {
 		mounted[path.Clean(m.Target)] = true
 	}
-	var all []string
-	for _, p := range slices.Sorted(maps.Keys(c.Config.Volumes)) {
+	for _, bind := range host.Binds {
+		if parts := strings.Split(bind, ":"); len(parts) > 1 {
+			mounted[path.Clean(parts[1])] = true
+		}
+	}
+	for p := range host.Tmpfs {
+		mounted[path.Clean(p)] = true
+	}
+	for _, p := range paths {
 		if !mounted[path.Clean(p)] {
 			all = append(all, p)
 		}
 	}
 	return all
+}
+
+// checkKept refuses a task that is to keep the data in its image's VOLUMEs, if its release didn't know one of them.
+func (r *Runtime) checkKept(ctx context.Context, t *task.Task, host *container.HostConfig) error {
+	if !t.Spec.KeepImageVolumes || t.Console || task.IsScratch(t.ID) {
+		return nil
+	}
+	info, err := r.docker.ImageInspect(ctx, t.Spec.Image) // a tag may have a new meaning since it was cached
+	if err != nil {
+		return err
+	}
+	lost := slices.DeleteFunc(withoutMounted(declaredBy(info).volumes, host), func(p string) bool {
+		return !path.IsAbs(p) || path.Clean(p) == "/" // no mount can be there
+	})
+	if len(lost) > 0 {
+		return fmt.Errorf("its image has the VOLUME %s, which wasn't known when it was deployed, so the data there "+
+			"would be lost: deploy it again", lost[0])
+	}
+	return nil
 }

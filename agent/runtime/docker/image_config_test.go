@@ -62,11 +62,11 @@ func split(text string) []string {
 func TestUnmounted(t *testing.T) {
 	c := container.InspectResponse{
 		ContainerJSONBase: &container.ContainerJSONBase{HostConfig: &container.HostConfig{
-			Mounts: []mount.Mount{{Target: "/data"}, {Target: "/var/lib"}},
+			Mounts: []mount.Mount{{Target: "/data"}, {Target: "/var/lib"}}, Binds: []string{"/srv:/cache:rw"},
 		}},
 		Config: &container.Config{Volumes: map[string]struct{}{"/data/": {}, "/var/lib/db": {}, "/cache": {}}},
 	}
-	if got := unmounted(c); !slices.Equal(got, []string{"/cache", "/var/lib/db"}) {
+	if got := unmounted(c); !slices.Equal(got, []string{"/var/lib/db"}) {
 		t.Errorf("got %q", got)
 	}
 }

@@ -118,6 +118,40 @@ func TestResolveCostsNoPull(t *testing.T) {
 	}
 }
 
+func TestDescribeReadsTheRegistryOnce(t *testing.T) {
+	n := newNode(t, registrytest.Token)
+	image := n.Host + "/db:1@" + n.Put("db", "1", map[string][]byte{"version": []byte(n.Host)}, "/data")
+	describe := func(localOnly bool) *api.ImageDigest {
+		return n.rt.Resolve(t.Context(), &api.ImageQuery{Image: image, Describe: true, LocalOnly: localOnly})
+	}
+	if got := describe(true); got.Described || n.TakeUsage() != (registrytest.Usage{}) {
+		t.Errorf("a node that should not ask the registry: %v", got)
+	}
+	for _, c := range []struct {
+		mode    registrytest.Mode
+		isKnown bool
+	}{{registrytest.PullLimit, false}, {registrytest.Up, true}, {registrytest.Down, true}} {
+		n.SetMode(c.mode)
+		if got := describe(false); got.Described != c.isKnown || c.isKnown != (fmt.Sprint(got.Volumes) == "[/data]") {
+			t.Errorf("in mode %d: %v", c.mode, got)
+		}
+	}
+}
+
+func TestOnlyTheRegistrySaysThatAnImageIsAbsent(t *testing.T) {
+	n := newNode(t, registrytest.Token)
+	if got := n.resolve("app:1", api.PullMissing); !got.Absent {
+		t.Errorf("an unknown tag: %v", got)
+	}
+	if got := n.resolve("private/app:1", api.PullMissing); got.Absent {
+		t.Errorf("without a login: %v", got)
+	}
+	n.SetMode(registrytest.Down)
+	if got := n.resolve("app:1", api.PullMissing); got.Absent {
+		t.Errorf("during an outage: %v", got)
+	}
+}
+
 // A node that has pulled an image by its digest resolves the tag itself while the registry fails, and says why.
 func TestResolveWhileTheRegistryFails(t *testing.T) {
 	n := newNode(t, registrytest.Open)

@@ -113,6 +113,9 @@ func (r *Runtime) tryCreate(ctx context.Context, t *task.Task) (string, error) {
 	if err := r.checkImage(ctx, t); err != nil { // the name may have a new meaning since the task was prepared
 		return "", err
 	}
+	if err := r.checkKept(ctx, t, q.host); err != nil {
+		return "", err
+	}
 	made, err := r.docker.ContainerCreate(ctx, q.config, q.host, q.net, nil, q.name)
 	id := made.ID
 	taken := cerrdefs.IsConflict(err) || is.podman && cerrdefs.IsInternal(err)

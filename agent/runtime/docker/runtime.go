@@ -69,6 +69,7 @@ type Runtime struct {
 	hidden      atomic.Bool // a container has run without a process in /proc
 
 	guessedFolders sync.Once // logs that findImageFolders has to guess
+	described      sync.Map  // VOLUMEs that describe has read from registries, by image
 
 	mu       sync.Mutex
 	images   map[string]declared     // seen on this node, by name and by id

@@ -14,6 +14,7 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	if err := d.settleTTL(v); err != nil {
 		return nil, err
 	}
+	d.carryImageVolumes(v)
 	spec.Normalize(stack)
 	if err := spec.Validate(stack); err != nil {
 		return nil, refusal(Invalid, err)
@@ -94,6 +95,9 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	d.Warnings = append(d.Warnings, authLoopWarnings(v, stack)...)
 	if d.pins != nil {
 		if err := b.resolve(ctx, old, d); err != nil {
+			return nil, err
+		}
+		if err := b.fillImageVolumes(ctx, v, old, d); err != nil {
 			return nil, err
 		}
 	}

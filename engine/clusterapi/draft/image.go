@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 
 	"orch/engine/api"
@@ -35,8 +34,7 @@ func (b *Builder) resolve(ctx context.Context, old *api.StackSpec, d *Draft) err
 	retry := stuck(b.View(), d.Release.Stack)
 	old = spec.Programs(old)
 	for _, svc := range spec.Programs(d.Release.Spec).Services {
-		name, _, _ := strings.Cut(svc.Name, "/")
-		if !d.pins(name) || !spec.Moves(svc.Task) {
+		if !d.pins(hostOf(svc)) || !spec.Moves(svc.Task) {
 			continue
 		}
 		if kept := spec.Kept(old, svc); kept != "" && !(retry && kept == svc.Task.Image) {

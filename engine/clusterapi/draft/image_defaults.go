@@ -22,6 +22,9 @@ func imageDefaults(services []*api.ServiceSpec, a *api.ImageDigest) []string {
 		if strings.Contains(s.Name, "/") || s.Mode == api.ModeJob {
 			continue // a sidecar has the mounts of its task
 		}
+		if s.Task.KeepImageVolumes {
+			continue
+		}
 		lost := slices.DeleteFunc(slices.Clone(a.GetVolumes()), func(p string) bool {
 			return slices.ContainsFunc(s.Task.Mounts, func(m *api.Mount) bool {
 				return path.Clean(m.Target) == path.Clean(p)

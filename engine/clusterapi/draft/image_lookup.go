@@ -51,15 +51,11 @@ func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, unmet
 		return []answer{{err: errUnknownRegistry}}
 	}
 	login := b.loginFor(ctx, t)
-	var fit []*api.Node
-	for _, n := range login.prefer(nodes) {
-		if len(fit) < maxResolvers && spec.Fits(t.services[0], n) {
-			fit = append(fit, n)
-		}
-	}
+	fit := resolvers(t, login.prefer(nodes))
 	answers := make([]answer, len(fit))
 	var work sync.WaitGroup
 	start := func(i int, localOnly bool) {
+		localOnly = localOnly || t.pull == api.PullNever
 		q := &api.ImageQuery{Image: t.image, Pull: t.pull, LocalOnly: localOnly, Unmetered: unmetered, Stack: t.stack}
 		var withheld error
 		q.Credential, withheld = login.credentialFor(fit[i])
@@ -80,6 +76,16 @@ func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, unmet
 		work.Wait()
 	}
 	return answers
+}
+
+// resolvers returns the first few nodes on which a tag's tasks may run.
+func resolvers(t *tag, nodes []*api.Node) (fit []*api.Node) {
+	for _, n := range nodes {
+		if len(fit) < maxResolvers && spec.Fits(t.services[0], n) {
+			fit = append(fit, n)
+		}
+	}
+	return fit
 }
 
 func (b *Builder) askNode(ctx context.Context, n *api.Node, q *api.ImageQuery) answer {

@@ -1,0 +1,120 @@
+package draft
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/internal/prose"
+)
+
+// carryImageVolumes gives a draft's services the volumes that they have had for VOLUMEs, until their images are known.
+func (d *Draft) carryImageVolumes(v state.View) {
+	stack := d.Release.Spec
+	old := stack
+	if d.bundle != nil {
+		old = running(v, stack.Name)
+	}
+	for _, svc := range stack.Services {
+		if svc.Task.GetKeepImageVolumes() {
+			spec.KeepPaths(stack, svc, spec.KeptPaths(taskOf(old, svc.Name)))
+		}
+	}
+}
+
+// fillImageVolumes gives the services of a draft whose images are resolved a volume for each VOLUME, as far as they
+// ask for that. old is what the stack runs, or nil.
+func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
+	stack := d.Release.Spec
+	services := slices.DeleteFunc(slices.Clone(stack.Services), func(svc *api.ServiceSpec) bool {
+		return !svc.Task.KeepImageVolumes || !d.pins(svc.Name)
+	})
+	declared, changed := b.describeImages(ctx, v, old, d, services), false
+	for _, svc := range services {
+		was := taskOf(old, svc.Name)
+		var paths []string
+		// Only a playbook drops a volume, because only that asks for confirmation.
+		mayDrop := d.bundle != nil && !slices.Equal(imagesOf(was), imagesOf(svc.Task))
+		for _, program := range programsOf(svc) {
+			own, isKnown := declared(program.Task)
+			paths, mayDrop = append(paths, own...), mayDrop && isKnown
+		}
+		if !mayDrop {
+			paths = append(paths, spec.KeptPaths(svc.Task)...)
+		}
+		changed = spec.KeepPaths(stack, svc, paths) || changed
+		d.noteImageVolumes(svc, was)
+		if len(spec.KeptPaths(svc.Task)) > 0 {
+			svc.Update, svc.Rollback = stopFirst(svc.Update), stopFirst(svc.Rollback)
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return b.recheckVolumes(v, old, d)
+}
+
+// recheckVolumes repeats the checks of a draft whose volumes have changed since.
+func (b *Builder) recheckVolumes(v state.View, old *api.StackSpec, d *Draft) error {
+	spec.Normalize(d.Release.Spec)
+	if err := spec.Validate(d.Release.Spec); err != nil {
+		return refusal(Invalid, err)
+	}
+	if err := b.checkLimits(v, old, d); err != nil {
+		return err
+	}
+	if err := d.resolveVolumes(v); err != nil {
+		return err
+	}
+	err := d.checkData(v)
+	seen := map[string]bool{}
+	d.Warnings = slices.DeleteFunc(d.Warnings, func(w string) (isRepeated bool) {
+		isRepeated, seen[w] = seen[w], true
+		return isRepeated
+	})
+	return err
+}
+
+// noteImageVolumes tells an operator about the VOLUMEs that a service keeps from this release on.
+func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, was *api.TaskSpec) {
+	added := slices.DeleteFunc(spec.KeptPaths(svc.Task), func(p string) bool {
+		return slices.Contains(spec.KeptPaths(was), p)
+	})
+	if len(added) > 0 {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("note: %s keeps its image's data in %s, so its tasks stay on their "+
+			"nodes, and stop before they are replaced. If that data may be lost, mount a tmpfs there.",
+			svc.Name, prose.List(added)))
+	}
+}
+
+func stopFirst(p *api.RolloutPolicy) *api.RolloutPolicy {
+	if p = proto.CloneOf(p); p != nil {
+		p.Order = api.OrderStopFirst
+	}
+	return p
+}
+
+// programsOf returns a service and its sidecars, as in spec.Programs.
+func programsOf(services ...*api.ServiceSpec) []*api.ServiceSpec {
+	return spec.Programs(&api.StackSpec{Services: services}).Services
+}
+
+// imagesOf returns the images of a task, which may be nil, and of its sidecars.
+func imagesOf(t *api.TaskSpec) (all []string) {
+	for _, program := range programsOf(&api.ServiceSpec{Task: t}) {
+		all = append(all, program.Task.GetImage())
+	}
+	return all
+}
+
+// hostOf returns the name of the service that a program belongs to.
+func hostOf(program *api.ServiceSpec) string {
+	name, _, _ := strings.Cut(program.Name, "/")
+	return name
+}

@@ -1,0 +1,111 @@
+package clusterapi_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// publish gives a tag a digest and VOLUMEs.
+func (d *desk) publish(tag string, volumes ...string) {
+	d.tags[tag] = &api.ImageDigest{Digest: "sha256:1"}
+	d.tags[tag+"@sha256:1"] = &api.ImageDigest{Described: true, Volumes: volumes}
+}
+
+// keeping deploys a service that keeps the VOLUMEs of its image.
+func (d *desk) keeping(image string, mounts ...*api.Mount) *api.ApplyResponse {
+	d.Helper()
+	d.declare(api.PullMissing, image)
+	svc := d.stack.Services[0]
+	svc.Task.KeepImageVolumes, svc.Task.Mounts = true, mounts
+	svc.Update = &api.RolloutPolicy{Order: api.OrderStartFirst, Parallelism: "1"}
+	d.asked = nil
+	r := d.apply(&api.ApplyRequest{})
+	if err := d.world.Advance(time.Minute); err != nil {
+		d.Fatal(err)
+	}
+	return r
+}
+
+func (d *desk) keeps(want ...string) {
+	d.Helper()
+	stack := d.View().ReleaseInForce("s").Spec
+	if got := spec.KeptPaths(stack.Services[0].Task); !slices.Equal(got, want) || len(stack.Volumes) != len(want) {
+		d.Errorf("it keeps %q in %v, want %q", got, stack.Volumes, want)
+	}
+}
+
+func TestVolumesOfImagesFollowTheirReleases(t *testing.T) {
+	d := newDesk(t)
+	tmp := &api.Mount{Type: api.MountTmpfs, Target: "/tmp"}
+	d.publish("db:1", "/data/", "/tmp", "relative")
+	d.keeping("db:1", tmp)
+	d.keeps("/data")
+	svc := d.View().Service("s/db").Spec
+	name := spec.Shown(svc.Task.Mounts[0].Source)
+	if name != "db-data-f3a7f6-{slot}" || svc.Update.Order != "stop-first" {
+		t.Errorf("it has the volume %s, and is updated %s", name, svc.Update.Order)
+	}
+
+	if r := d.keeping("db:1", tmp); r.Changed || len(d.asked) > 0 {
+		t.Errorf("the same playbook changed %v, and %v asked the registry", r.Changes, d.asked)
+	}
+	clear(d.tags)
+	if r := d.keeping("db:1", tmp); r.Changed || len(r.Warnings) > 0 {
+		t.Errorf("during an outage, the same playbook changed %v, and said %q", r.Changes, r.Warnings)
+	}
+
+	d.tags["db:2"] = &api.ImageDigest{Digest: "sha256:1"}
+	if r := d.keeping("db:2", tmp); !strings.Contains(fmt.Sprint(r.Warnings), "cannot find out which VOLUMEs") {
+		t.Errorf("for an image that can't be read, it said %q", r.Warnings)
+	}
+	d.keeps("/data")
+
+	d.publish("db:3", "/var/data", "/tmp")
+	if r := d.keeping("db:3", tmp); len(r.Detached) != 1 || !r.Detached[0].StartsEmpty {
+		t.Errorf("for a VOLUME that has moved, it reported %v", r.Detached)
+	}
+	d.keeps("/var/data")
+	d.keeping("db:3")
+	d.keeps("/tmp", "/var/data")
+	if r := d.keeping("db:3", tmp); len(r.Detached) != 1 || !r.Detached[0].StartsEmpty {
+		t.Errorf("for a mount in the place of a VOLUME, it reported %v", r.Detached)
+	}
+
+	back := connect.NewRequest(&api.RollbackStackRequest{Stack: "s", Release: 1})
+	if _, err := d.RollbackStack(t.Context(), back); err != nil {
+		t.Fatal(err)
+	}
+	d.keeps("/data")
+}
+
+func TestLookingUpImages(t *testing.T) {
+	d := newDesk(t)
+	d.tags["found:1"] = &api.ImageDigest{Digest: "sha256:1"}
+	d.tags["local:1"] = &api.ImageDigest{Local: true}
+	d.tags["absent:1"] = &api.ImageDigest{Problem: "404", Absent: true}
+	d.tags["denied:1"] = &api.ImageDigest{Problem: "401"}
+	d.declare(api.PullMissing, "found:1", "local:1", "absent:1", "denied:1", "unasked:1")
+	r, err := d.FindImages(t.Context(), connect.NewRequest(&api.FindImagesRequest{Spec: d.stack, LookUp: true}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, l := range r.Msg.Lookups {
+		got = append(got, fmt.Sprintf("%s %q %t", l.Image, l.Problem, l.Absent))
+	}
+	want := []string{
+		`found:1 "" false`, `local:1 "" false`, `absent:1 "node a: 404" true`, `denied:1 "node a: 401" false`,
+		`unasked:1 "" false`,
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}

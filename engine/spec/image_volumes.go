@@ -1,0 +1,81 @@
+package spec
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+)
+
+// A task with keep_image_volumes gets an ordinary volume for each VOLUME of its images at which it mounts nothing. So
+// that data has all the guards of other volumes, and a rollback finds the mounts in its release.
+
+// KeptPaths returns the paths at which a task has such volumes.
+func KeptPaths(t *api.TaskSpec) (paths []string) {
+	for _, m := range t.GetMounts() {
+		if m.FromImage {
+			paths = append(paths, m.Target)
+		}
+	}
+	return paths
+}
+
+// KeepPaths makes paths the only ones at which a service has such volumes, and declares those in its stack. It reports
+// whether that has changed anything; if so, the stack has to be normalized again.
+func KeepPaths(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) (changed bool) {
+	t, wanted := svc.Task, []string{}
+	for _, p := range paths {
+		if p = path.Clean(p); path.IsAbs(p) && p != "/" && !isDeclaredAt(t, p) {
+			wanted = append(wanted, p)
+		}
+	}
+	for _, m := range slices.Clone(t.Mounts) {
+		if !m.FromImage || slices.Contains(wanted, m.Target) {
+			continue
+		}
+		t.Mounts, changed = slices.DeleteFunc(t.Mounts, func(o *api.Mount) bool { return o == m }), true
+		if !slices.ContainsFunc(stack.Services, func(s *api.ServiceSpec) bool { return Mounts(s.Task, m.Source) }) {
+			stack.Volumes = slices.DeleteFunc(stack.Volumes, func(v *api.VolumeSpec) bool { return v.Name == m.Source })
+		}
+	}
+	for _, p := range wanted {
+		if slices.Contains(KeptPaths(t), p) {
+			continue
+		}
+		m := &api.Mount{Type: api.MountVolume, Source: keptName(svc, p), Target: p, FromImage: true, Origin: svc.Origin}
+		if t.Mounts, changed = append(t.Mounts, m), true; DeclaredVolume(stack, m.Source) == nil {
+			stack.Volumes = append(stack.Volumes, &api.VolumeSpec{
+				Name: m.Source, Driver: "local", OnRemove: api.OnRemoveKeep, Origin: svc.Origin,
+			})
+		}
+	}
+	return changed
+}
+
+// isDeclaredAt reports whether a playbook puts something at exactly a path of a task. Docker creates a volume for a
+// VOLUME even inside another mount.
+func isDeclaredAt(t *api.TaskSpec, target string) bool {
+	return slices.ContainsFunc(t.Mounts, func(m *api.Mount) bool {
+		return !m.FromImage && path.Clean(m.Target) == target
+	}) || slices.ContainsFunc(slices.Concat(t.Configs, t.Secrets), func(f *api.FileRef) bool {
+		return path.Clean(f.Path) == target || path.Clean(f.Folder) == target
+	})
+}
+
+var notInName = regexp.MustCompile(`[^a-zA-Z0-9]+`)
+
+// keptName returns the name of the volume for a path, such as "db-data-1a2b3c-{slot}". It must never change. A global
+// service has a copy on each node anyway.
+func keptName(svc *api.ServiceSpec, target string) string {
+	readable := notInName.ReplaceAllString(svc.Name+"-"+path.Base(target), "-")
+	sum := sha256.Sum256([]byte(svc.Name + ":" + target))
+	name := fmt.Sprintf("%s-%x", strings.TrimRight(readable[:min(len(readable), 48)], "-"), sum[:3])
+	if svc.Mode == api.ModeGlobal {
+		return name
+	}
+	return name + "-" + api.TaskPlaceholder("slot")
+}
