@@ -40,9 +40,12 @@ func (im *importer) imageName(s *service) string {
 // image that `docker compose build` creates, so that no file is refused for what its build needs.
 func (im *importer) build(s *service) bool {
 	at, named := below(s.path, "build"), scalar(s.node["image"]) != ""
+	var choice BuildChoice
 	if policy, _ := im.vars.resolve(scalar(s.node["pull_policy"])); named && policy != "build" {
-		im.note(at, "build is left out, as image names what to run: to build it, add `pull_policy: build`")
-		return false
+		if choice = im.choiceOf(s); choice.Instead == "" {
+			im.note(at, "%s", choice.Note)
+			return false
+		}
 	}
 	if !named {
 		s.places["image"] = im.place(at)
@@ -60,7 +63,11 @@ func (im *importer) build(s *service) bool {
 		return false
 	}
 	c := im.buildCall(s, definition, b)
-	if !im.options.Deploy {
+	if choice.Instead != "" {
+		im.note(at, "%s", choice.Note)
+		im.markBuilt(s, choice.Instead)
+	}
+	if !im.options.Deploy || choice.Instead != "" {
 		im.useBuild(s, c)
 		return true
 	}

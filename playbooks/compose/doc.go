@@ -24,6 +24,7 @@ type Project struct {
 	Places      map[string]Place  // by path, joined with Separator
 	Values      map[string]string // of variables
 	Run         bool              // all values are known: a variable that isn't set is empty
+	Swarm       bool              // it was made from Swarm's services or flags, not from a Compose file
 	// Unset has the variables that aren't set although the source of a mount needs them. For one that an env file
 	// uses, Place and Entry are in that file, and Name is the variable in the source. Without Run, it has only those.
 	Unset map[SourceKey]Substituted
@@ -82,6 +83,7 @@ type Playbook struct {
 	Secrets []Secret // whose values it needs before it can be deployed
 	// Variables are those of the project that aren't among Params: their values are in Text or in Secrets.
 	Variables []string
+	Buildable []string // the services and sidecars that are built if their image is missing
 	Notes     []Note
 	Unset     []UnsetMount
 }

@@ -21,6 +21,8 @@ const earlierLabel = "compose.earlier"
 // keeps for Stack.
 func (t *Target) FindEarlier(releases []*api.Release) {
 	t.findReleased()
+	isSuccess := func(r *api.Release) bool { return r.Outcome == api.OutcomeSucceeded }
+	t.hasSucceeded = slices.ContainsFunc(releases, isSuccess)
 	if labels := t.Stack.GetLabels(); labels[projectLabel] != "" {
 		t.Earlier = strings.Fields(labels[earlierLabel])
 		return
@@ -80,6 +82,9 @@ func asDeclared(s, evaluated *api.StackSpec) *api.StackSpec {
 	spec.Normalize(s)
 	for _, secret := range s.Secrets {
 		secret.Digest = ""
+	}
+	for _, svc := range s.Services {
+		spec.KeepPaths(s, svc, nil)
 	}
 	programs := spec.Programs(evaluated).Services
 	for _, svc := range spec.Programs(s).Services {

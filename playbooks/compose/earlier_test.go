@@ -51,7 +51,7 @@ func TestABuildWithSSHStaysUnbuiltUntilItsServiceChanges(t *testing.T) {
 	deployed, fresh := evaluate("one", compose.Target{OldEngines: true}), evaluate("one", compose.Target{})
 	require.Equal(t, spec.BuildKey(deployed.Services[1].Task.Build), spec.BuildKey(fresh.Services[1].Task.Build))
 
-	target := compose.Target{Stack: deployed}
+	target := compose.Target{Stack: deployed, Released: []string{"a", "b"}}
 	target.FindUnbuilt(fresh)
 	require.Equal(t, "shop-a", evaluate("one", target).Services[0].Task.Image)
 	require.False(t, target.DropChanged(evaluate("one", target)))

@@ -46,6 +46,7 @@ type importer struct {
 	problems []Note
 	unset    []UnsetMount
 
+	buildable  []string     // see Playbook
 	takenPorts map[int]bool // published ones; nil until a port has a range to choose from
 }
 

@@ -30,7 +30,7 @@ type service struct {
 
 // order is that of the arguments of service(), job() and sidecar() in a playbook.
 var order = strings.Fields(`image pull entrypoint command user workdir hostname mode replicas completions
-	parallelism retries ports routes aliases env networks mounts secrets configs health
+	parallelism retries ports routes aliases env networks mounts keep_image_volumes secrets configs health
 	depends_on restart resources constraints spread max_per_node update rollback sidecars
 	stop_signal stop_grace labels init stdin tty read_only privileged cap_add cap_drop devices
 	gpus sysctls ulimits security_opt shm_size log extra_hosts dns dns_search group_add pid ipc`)
@@ -160,6 +160,10 @@ func (im *importer) service(s *service) {
 	}
 	if !s.job && unset(s.node["restart"]) && unset(s.node["deploy"]) && !im.holdsBackRestart(s) {
 		s.args["restart"] = fn("restart", text("on-failure")) // Compose wouldn't run it again after exit code 0
+	}
+	// Swarm gives each task new volumes. A service that has to wait needs no note: its status warns of such data.
+	if s.host == "" && !im.project.Swarm && !im.defersTask(s, s.path, "") {
+		s.args["keep_image_volumes"] = word("True")
 	}
 	im.cleared(s)
 	if unset(s.node["networks"]) && unset(s.node["network_mode"]) {

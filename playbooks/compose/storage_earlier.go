@@ -97,6 +97,9 @@ func (st *storage) readTarget(t Target) {
 	for _, s := range t.Stack.GetServices() {
 		st.deployed[s.Name] = s
 		for _, m := range s.Task.GetMounts() {
+			if m.FromImage { // the engine has added it, and reports if it is replaced
+				continue
+			}
 			st.before[mountPlace{s.Name, path.Clean(m.Target)}] = m
 			if m.Type == api.MountVolume {
 				st.users[m.Source] = append(st.users[m.Source], s.Name)

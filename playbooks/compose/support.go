@@ -86,7 +86,7 @@ var serviceRows = []Row{
 	{"services.*.annotations", Ignored, "Docker's containers get no annotations; use labels"},
 	{"services.*.attach", Ignored, "`orch logs` shows the output of all services"},
 	{"services.*.blkio_config", Ignored, "orch doesn't limit disk access"},
-	{"services.*.build", Mapped, "image = build(...); beside image, only with pull_policy: build"},
+	{"services.*.build", Mapped, "image = build(...); beside image, if that is missing"},
 	{"services.*.cap_add", Same, "cap_add"},
 	{"services.*.cap_drop", Same, "cap_drop"},
 	{"services.*.cgroup", Ignored, "orch chooses the cgroup"},

@@ -23,12 +23,16 @@ type Target struct {
 	Untouched bool
 	// Unbuilt are the services and sidecars that keep the image from `docker compose build`; see build_options.go.
 	Unbuilt []string
+	// Builds has the services and sidecars with both build and image, by name; see build_missing.go.
+	Builds map[string]BuildChoice
 	// Released are the services of Stack whose tasks keep the translation of 0.1.0; see released.go.
 	Released []string
 	// Unchanged means that nothing has changed since 0.1.0 or an earlier build deployed Stack.
 	Unchanged bool
 	// OldEngines means that the cluster's command set is below CorrectedSet.
 	OldEngines bool
+
+	hasSucceeded bool // a release of Stack has
 
 	secrets map[string]*api.SecretSpec // of Stack, once they are needed
 	tasks   map[string]*api.TaskSpec

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"orch/cmd/orch/language"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/playbooks/compose"
 )
 
 // buildFlags are the flags of the commands that build images.
@@ -46,6 +48,29 @@ func (f buildFlags) build(
 	return build.Run(cmd.Context(), store, stack, build.Options{
 		Dir: filepath.Dir(path), Playbook: path, Rebuild: f.rebuild, DryRun: dryRun, Builders: f.builders, Log: log,
 		From: f.imagesFrom,
+	})
+}
+
+// chooseBuilds decides for the services of Compose projects that have both build and image. client may be nil.
+func chooseBuilds(
+	ctx context.Context, client clients.Cluster, t *compose.Target, r *language.Evaluated, keep bool,
+) (err error) {
+	next := r.Spec
+	if client == nil || t.OldEngines || len(r.Projects.Buildable) == 0 {
+		return nil
+	}
+	if keep {
+		if next, _, err = evaluateKept(ctx, client, r.Result); err != nil {
+			return err
+		}
+	}
+	return t.ChooseBuilds(next, r.Projects.Buildable, func(stack *api.StackSpec) ([]*api.ImageLookup, error) {
+		found, err := client.FindImages(ctx, connect.NewRequest(&api.FindImagesRequest{Spec: stack, LookUp: true}))
+		if err != nil {
+			return nil, fmt.Errorf("cannot look for the image of service %s, which `pull_policy: build` would build "+
+				"without looking: %w", stack.Services[0].Name, err)
+		}
+		return found.Msg.Lookups, nil
 	})
 }
 

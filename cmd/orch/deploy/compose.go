@@ -62,7 +62,10 @@ func evaluateFor(
 	if rebuild, _ := cmd.Flags().GetBool("rebuild"); !rebuild { // not every command has the flag
 		t.FindUnbuilt(r.Spec)
 	}
-	if t.Local || t.OldEngines || t.Stack != nil || len(t.Secrets) > 0 || len(t.Volumes) > 0 {
+	if err := chooseBuilds(cmd.Context(), client, &t, r, keep); err != nil {
+		return nil, err
+	}
+	if t.Local || t.OldEngines || t.Stack != nil || len(t.Secrets)+len(t.Volumes)+len(t.Builds) > 0 {
 		if r, err = in.EvaluateFor(cmd, path, r, t); err != nil {
 			return nil, err
 		}

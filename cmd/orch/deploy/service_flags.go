@@ -135,7 +135,7 @@ func (f *serviceFlags) project(stack, service string, command []string, deploy o
 		return nil, err
 	}
 	return &compose.Project{
-		Name: stack, Dir: dir, Files: []string{"the command line"}, Model: model,
+		Name: stack, Dir: dir, Files: []string{"the command line"}, Model: model, Swarm: true,
 		Open: func(file string) *compose.Found { return openFile(file, contents) },
 	}, nil
 }

@@ -28,6 +28,7 @@ type Projects struct {
 	Notes      []string
 	Unset      []compose.UnsetMount
 	Fixed      []string // variables whose values are in the playbook, so that no parameter changes them
+	Buildable  []string // as in compose.Playbook
 }
 
 // ProjectFile is the first file of a Compose project.
@@ -57,7 +58,7 @@ func (p *Projects) PrintNotes(cmd *cobra.Command) {
 
 func (p *Projects) add(f ProjectFile, made *compose.Playbook) {
 	p.Files, p.Unset = append(p.Files, f), append(p.Unset, made.Unset...)
-	p.Fixed = append(p.Fixed, made.Variables...)
+	p.Fixed, p.Buildable = append(p.Fixed, made.Variables...), append(p.Buildable, made.Buildable...)
 	for _, n := range made.Notes {
 		p.Notes = append(p.Notes, n.String())
 	}

@@ -46,7 +46,7 @@ func Stacks(c *Cluster) []*Stack {
 			x.service(s)
 		}
 		x.Project = &compose.Project{
-			Name: name, Dir: "/", Files: []string{source}, Open: x.open,
+			Name: name, Dir: "/", Files: []string{source}, Open: x.open, Swarm: true,
 			Model: map[string]any{
 				"services": x.services, "networks": x.networks, "volumes": x.volumes, "configs": x.configs,
 				"secrets":         x.secrets,
