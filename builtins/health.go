@@ -1,7 +1,6 @@
 package builtins
 
 import (
-	"fmt"
 	"strings"
 
 	"go.starlark.net/starlark"
@@ -32,11 +31,6 @@ func healthFunc(f *Func, fill func(*call, *api.HealthCheck)) *Func {
 			if c.duration(p).AsDuration() == 0 {
 				c.errorf(p, "%s must be more than 0s", p)
 			}
-		}
-		if every, limit := h.Interval.AsDuration(), h.Timeout.AsDuration(); c.has("timeout") && limit > every {
-			c.warn("timeout", fmt.Sprintf(
-				"health.%s: a check may take %s, longer than the interval of %s: hanging tasks are noticed late",
-				name, limit, every))
 		}
 		fill(c, h)
 		return c.made("health", name, h, nil), nil

@@ -40,6 +40,9 @@ var (
 	shareKind       = partKind(0, `a number of tasks such as 2 or 0, or a percentage such as "75%"`)
 )
 
+// orderIfServing is an order that rolloutOf decides for each service, so it also fits a copy that with_ gives a route.
+const orderIfServing = "start-first-if-serving"
+
 var rolloutFunc = &Func{
 	Name: "rollout",
 	Doc: "How a service is updated to a new version: in batches, or with a strategy.\n" +
@@ -53,12 +56,13 @@ var rolloutFunc = &Func{
 		{Name: "parallelism", Kind: parallelismKind, Default: "1",
 			Doc: `Number of tasks replaced at the same time, or a percentage such as "25%".`},
 		{Name: "delay", Kind: durationKind, Default: `"0s"`, Doc: "Pause between batches."},
-		{Name: "order", Kind: choice("start-first", "stop-first"), Default: "None",
+		{Name: "order", Kind: choice("start-first", "stop-first", orderIfServing), Default: "None",
 			Doc: "start-first: the new task is ready before the old one stops. stop-first: the old task stops before " +
 				"the new one starts. None means start-first, unless two tasks can't run side by side. That is the " +
 				"case for services that write to a volume or host path that isn't shared, use a device, listen on " +
 				"fixed host ports or have max_surge = 0, and for slots that only fit on the node of their old task. " +
-				"With a strategy, this is the default order of r.replace."},
+				"start-first-if-serving: like None, but also stop-first for a service without a port, a route or a " +
+				"health check, such as a scheduler. With a strategy, this is the default order of r.replace."},
 		{Name: "monitor", Kind: durationKind, Default: `"10s"`,
 			Doc: "How long new tasks must stay ready to count as successful. Applies to each batch, to a first " +
 				"release, and after scaling. A strategy monitors its own tasks, so with one, this applies only to " +
@@ -221,6 +225,11 @@ func (c *call) rolloutOf(name string, s *api.ServiceSpec) *api.RolloutPolicy {
 		}
 		order = "stop-first"
 	}
+	if r.Order == orderIfServing {
+		if r.Order = order; !isServing(s) {
+			r.Order = api.OrderStopFirst
+		}
+	}
 	switch {
 	case r.Order == "" && name == "rollback":
 		r.Order = s.Update.Order
@@ -236,6 +245,11 @@ func (c *call) rolloutOf(name string, s *api.ServiceSpec) *api.RolloutPolicy {
 	}
 	c.keepsAll(name, s, r)
 	return r
+}
+
+// isServing reports whether a service shows any sign of having clients.
+func isServing(s *api.ServiceSpec) bool {
+	return len(s.Ports)+len(s.Routes) > 0 || s.Task.Health != nil && s.Task.Health.Type != api.HealthNone
 }
 
 // keepsAll refuses the order stop-first if min_available lets no task stop.

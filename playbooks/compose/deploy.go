@@ -229,7 +229,7 @@ func (im *importer) gpus(s *service, at []string, v any) {
 		var count node = text("all")
 		m, _ := x.(map[string]any)
 		if c := m["capabilities"]; c != nil && !strings.Contains(fmt.Sprint(c), "gpu") {
-			im.todo(at, "only GPUs can be reserved, not devices with %v: use devices = [...]", c)
+			im.todo(at, "only GPUs can be reserved, not devices with %v: list them under `devices:`", c)
 			continue
 		}
 		for key, v := range im.each(at, x) {

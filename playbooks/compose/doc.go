@@ -75,12 +75,14 @@ func (p Place) String() string {
 
 // Playbook is the result of an import.
 type Playbook struct {
-	Name    string // of the stack
-	Text    []byte
-	Lines   []Place           // of each line of Text, in the Compose files
-	Files   map[string][]byte // that the playbook reads, by path from its own folder
-	Params  []Param
-	Secrets []Secret // whose values it needs before it can be deployed
+	Name   string // of the stack
+	Text   []byte
+	Lines  []Place           // of each line of Text, in the Compose files
+	Files  map[string][]byte // that the playbook reads, by path from its own folder
+	Params []Param
+	// Profiles are those of the project's services. Each is also the name of a param.
+	Profiles []string
+	Secrets  []Secret // whose values it needs before it can be deployed
 	// Variables are those of the project that aren't among Params: their values are in Text or in Secrets.
 	Variables []string
 	Buildable []string // the services and sidecars that are built if their image is missing

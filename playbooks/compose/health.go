@@ -38,7 +38,7 @@ func (im *importer) health(s *service, at []string, v any) {
 	}
 	switch {
 	case len(listOf(node["test"])) == 0 && len(options) > 0:
-		im.todo(at, "the image's own health check has other times: write health = health.cmd([...]) to change them")
+		im.todo(at, "the image's health check keeps its own times: add `test:` with its command to change them")
 		return
 	case test == nil:
 		return
@@ -46,7 +46,11 @@ func (im *importer) health(s *service, at []string, v any) {
 		im.note(at, "a job ends, so it has no health check")
 		return
 	}
-	options = im.checkTimes(s, at, options)
+	if im.defersTask(s, at, "") {
+		options = im.releasedTimes(s, at, options)
+	} else {
+		options = im.dockerTimes(options)
+	}
 	check.parts = append([]part{{value: test}}, options...)
 	s.args["health"] = check
 }
@@ -57,12 +61,27 @@ func (im *importer) isNone(test any) bool {
 	return len(words) > 0 && plainText(im, scalar(words[0])) == "NONE"
 }
 
-// checkTimes completes the times of a health check. Without a timeout, Docker gives a check 30s, and orch 3s. A hanging
-// task would be noticed late if a timeout were longer than the interval, so both become the same: a check that took its
-// time in Docker must not fail here. Until a task is ready, it is checked more often anyway.
-func (im *importer) checkTimes(s *service, at []string, options []part) []part {
+// inDocker is Docker's default for the interval and the timeout of a health check, also for 0 (moby's daemon/health.go).
+const inDocker = 30 * time.Second
+
+// dockerTimes completes the times of a health check with Docker's defaults. The long interval doesn't slow down a
+// rollout, because a task is checked more often until it is ready.
+func (im *importer) dockerTimes(options []part) []part {
+	for _, name := range []string{"interval", "timeout"} {
+		value := text(span.Format(inDocker))
+		if i := slices.IndexFunc(options, func(o part) bool { return o.name == name }); i < 0 {
+			options = append(options, part{name: name, value: value})
+		} else if d, err := time.ParseDuration(im.withDefaults(options[i].value)); err == nil && d == 0 {
+			options[i].value = value
+		}
+	}
+	return options
+}
+
+// releasedTimes completes the times of a health check as 0.1.0 did: the timeout is never longer than the interval, and
+// the defaults are shorter than Docker's.
+func (im *importer) releasedTimes(s *service, at []string, options []part) []part {
 	const enough = 10 * time.Second
-	const inDocker = 30 * time.Second // the default of both, also for 0 (moby's daemon/health.go)
 	options = slices.DeleteFunc(options, func(o part) bool {
 		d, err := time.ParseDuration(im.withDefaults(o.value))
 		return err == nil && d == 0 && (o.name == "interval" || o.name == "timeout") && im.earlier(s.as) == nil
@@ -83,7 +102,7 @@ func (im *importer) checkTimes(s *service, at []string, options []part) []part {
 	}
 	every := max(interval, limit)
 	if every != dockerInterval || limit != cmp.Or(timeout, inDocker) {
-		im.note(at, "the health check runs every %s, for %s at most", span.Format(every), span.Format(limit))
+		im.defersTask(s, at, "the health check runs every "+span.Format(every)+" with a timeout of "+span.Format(limit))
 	}
 	set := func(name string, old, now time.Duration) {
 		i := slices.IndexFunc(options, func(o part) bool { return o.name == name })

@@ -84,7 +84,7 @@ func (im *importer) claims(s *service) (all []claim) {
 		case slices.ContainsFunc(used, func(u use) bool { return u.v.task }):
 			im.note(at, "other tasks can't resolve a name that differs from task to task: use SLOT.%s", of.as)
 		case !known:
-			im.note(at, "%s has no value, so other services can't resolve this name: add it to aliases",
+			im.note(at, "%s has no value, so other services can't resolve this name: set it in .env",
 				im.vars.source(name))
 		case plain != "":
 			if len(used) > 0 {

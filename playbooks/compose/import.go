@@ -74,7 +74,7 @@ func Import(p *Project, o Options) (*Playbook, error) {
 	}
 	im := convert(p, o, fixed)
 	if len(im.problems) > 0 {
-		return nil, &Error{sortedNotes(append(im.problems, im.vars.unset...))}
+		return nil, &Error{sortedNotes(append(im.problems, UnsetVariables(im.vars.unset)...))}
 	}
 	playbook := im.playbook()
 	again := false
@@ -232,6 +232,7 @@ func (im *importer) each(path []string, v any) func(yield func(string, any) bool
 			case row.Outcome == Refused:
 				im.problem(at, "%s can't be imported: %s", shown(at), row.Text)
 			case unset(m[key]):
+			case row.Outcome == Ignored && slices.Contains(harmlessKeys, key):
 			case row.Outcome == Ignored && slices.Contains(usual[name], string(scalar(m[key]))):
 			case row.Outcome == Ignored:
 				im.note(at, "%s is left out: %s", ownKey(at), row.Text)
@@ -248,6 +249,10 @@ func (im *importer) each(path []string, v any) func(yield func(string, any) bool
 
 // usual are values of ignored keys that ask for what tasks have anyway.
 var usual = map[string][]string{"networks.*.driver": {"bridge", "overlay"}}
+
+// harmlessKeys are ignored keys that make no difference to a running task on Linux, so a note would only hide others.
+var harmlessKeys = strings.Fields(`attach develop consistency cpu_percent credential_spec isolation labels provenance sbom
+	start_interval capabilities`)
 
 // unset reports whether a key has no effect: it is null, false or empty.
 func unset(v any) bool {

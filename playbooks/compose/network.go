@@ -117,7 +117,7 @@ func (im *importer) port(s *service, list, at []string, m map[string]any) {
 		return
 	}
 	if publish == nil && list[len(list)-1] == "ports" && options["mode"] == nil {
-		im.note(at, "a port without a number to publish stays internal: add publish = PORT")
+		im.note(at, "a port without a number on the host isn't published: write it as HOST_PORT:PORT")
 	}
 	c.parts = []part{{value: target}}
 	c.with("publish", publish)

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -125,7 +126,7 @@ func (im *importer) markNested(u Use) {
 // substituted records that a use was replaced with its value, and says so where somebody might expect a param.
 func (im *importer) substituted(u Substituted) {
 	if u.Failure != "" && im.project.Run {
-		im.problems = append(im.problems, unsetNote(u))
+		im.problems = append(im.problems, Note{Place: u.Place, Text: u.Failure})
 		return
 	}
 	if u.Unset != "" && !im.project.Run && u.Entry == "" {
@@ -133,8 +134,8 @@ func (im *importer) substituted(u Substituted) {
 			"value: set it in .env, or by --env-file"})
 		return
 	}
-	if key := (noteKey{text: "unset " + u.Unset}); u.Unset != "" && im.noted[key] == 0 {
-		im.noted[key], im.vars.unset = 1, append(im.vars.unset, unsetNote(u))
+	if u.Unset != "" {
+		im.vars.unset = append(im.vars.unset, u)
 	}
 	if u.Name == "" {
 		return
@@ -163,22 +164,29 @@ func (im *importer) substituted(u Substituted) {
 // automatic are the variables that a project has without anybody setting them.
 var automatic = []string{"COMPOSE_PROJECT_NAME", "PWD", "HOME"}
 
-func unsetNote(u Substituted) Note {
-	if u.Failure != "" {
-		return Note{Place: u.Place, Text: u.Failure}
-	}
-	return Note{Place: u.Place, Text: "the variable " + u.Unset + " is not set, so it is empty"}
-}
-
-// UnsetVariables returns a note for each variable that was substituted without being set.
+// UnsetVariables returns one note for all variables that were substituted without being set, at the place of the
+// first. A variable with a message for that case, as in ${NAME:?message}, has a note of its own.
 func UnsetVariables(all []Substituted) (notes []Note) {
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b Substituted) int { return comparePlaces(a.Place, b.Place) })
+	var names []string
+	var first Place
 	seen := map[string]bool{"": true}
 	for _, u := range all {
-		if !seen[u.Unset] {
-			seen[u.Unset], notes = true, append(notes, unsetNote(u))
+		switch {
+		case seen[u.Unset]:
+		case u.Failure != "":
+			notes = append(notes, Note{Place: u.Place, Text: u.Failure})
+		default:
+			names, first = append(names, u.Unset), cmp.Or(first, u.Place)
 		}
+		seen[u.Unset] = true
 	}
-	return notes
+	switch len(names) {
+	case 0:
+		return notes
+	case 1:
+		return append(notes, Note{Place: first, Text: "the variable " + names[0] + " is not set, so it is empty"})
+	}
+	return append(notes, Note{Place: first, Text: "the variables " + prose.List(names) + " are not set, so they are empty"})
 }

@@ -90,7 +90,7 @@ func (im *importer) playbook() *Playbook {
 
 	out := &Playbook{
 		Name: im.stack(), Text: []byte(p.out.String()), Lines: p.lines, Files: im.files, Secrets: im.neededSecrets(),
-		Notes: sortedNotes(append(im.notes, im.vars.unset...)), Unset: im.unset, Buildable: im.buildable,
+		Notes: sortedNotes(append(im.notes, UnsetVariables(im.vars.unset)...)), Unset: im.unset, Buildable: im.buildable,
 	}
 	others := maps.Clone(im.vars.fixed)
 	for _, v := range im.vars.all {

@@ -173,6 +173,7 @@ func (im *importer) service(s *service) {
 	s.arrived(im.place(below(s.path, "environment")))
 	im.labels(s)
 	im.markCorrected(s)
+	im.updateOrder(s)
 	s.arrived(im.place(below(s.path, "labels")))
 	if s.args["image"] == nil && s.node["build"] == nil && s.node["provider"] == nil {
 		im.problem(s.path, "service %q has neither an image nor a build", s.name)

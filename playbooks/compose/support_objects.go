@@ -22,7 +22,7 @@ var deployRows = []Row{
 	{"services.*.deploy.resources.reservations.devices.capabilities", Ignored, "tasks get all capabilities of a GPU"},
 	{"services.*.deploy.resources.reservations.devices.count", Mapped, "gpus"},
 	{"services.*.deploy.resources.reservations.devices.device_ids", Todo,
-		"use gpus = NUMBER, and constraints for the node"},
+		"use `count:`, and choose the node with `deploy.placement.constraints`"},
 	{"services.*.deploy.resources.reservations.devices.driver", Ignored, "Docker chooses the driver"},
 	{"services.*.deploy.resources.reservations.devices.options", Ignored, "Docker chooses the driver"},
 	{"services.*.deploy.resources.reservations.generic_resources", Todo, "label the nodes, and use constraints"},
@@ -86,7 +86,7 @@ var objectRows = []Row{
 	{"secrets.*.file", Mapped, "the file to create it from"},
 	{"secrets.*.labels", Ignored, "secrets have no labels"},
 	{"secrets.*.name", Mapped, "the secret's name"},
-	{"secrets.*.template_driver", Refused, "use config(template = ...)"},
+	{"secrets.*.template_driver", Refused, "fill the template in yourself, and name the result with `file:`"},
 
 	{"configs", Same, "config()"},
 	{"configs.*.content", Same, "config(content = ...)"},
@@ -96,5 +96,5 @@ var objectRows = []Row{
 	{"configs.*.file", Same, "config(file = ...)"},
 	{"configs.*.labels", Ignored, "configs have no labels"},
 	{"configs.*.name", Ignored, "a config's name is that in the playbook"},
-	{"configs.*.template_driver", Refused, "use config(template = ...)"},
+	{"configs.*.template_driver", Refused, "fill the template in yourself, and name the result with `file:`"},
 }

@@ -141,7 +141,7 @@ func (im *importer) labels(s *service) {
 			d = append(d, part{key: text(p.name), value: labelValue(p), at: im.place(p.path)})
 		case isAmong(key, "enable http"):
 		case isAmong(key, "tcp udp"):
-			im.todo(p.path, "%s: publish the port by ports = [port(...)]", p.name)
+			im.todo(p.path, "%s: publish the port under `ports:` instead", p.name)
 		default:
 			im.note(p.path, "%s is left out: routes have no such setting", p.name)
 		}

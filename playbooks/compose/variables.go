@@ -66,7 +66,7 @@ type variables struct {
 	fixed   map[string]bool   // names of those whose value is written into the playbook somewhere
 	pinned  map[string]bool   // names of those that must not become params
 	derived map[string]bool   // names of those that .env has built from secrets
-	unset   []Note            // about those that are empty because they aren't set
+	unset   []Substituted     // the uses that are empty because they aren't set
 	kept    []string          // fields of the templates that are meant for programs
 }
 

@@ -131,12 +131,12 @@ that with --images-from, as for a build with secrets.
 The cluster keeps an image that no release uses for 24 hours. Exits with 1 if a
 build fails, and with 2 if the playbook is invalid.`,
 		Example: "  orch build web.star\n  orch build web.star --builder arm64=ssh://ci@arm.example.com",
-		Args:    cli.Exactly("a playbook"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cli.CheckOutput(output, "text", "json"); err != nil {
 				return err
 			}
-			r, err := in.EvaluateFirst(cmd, args[0])
+			path := in.Path(args)
+			r, err := in.EvaluateFirst(cmd, path)
 			if err != nil {
 				return err
 			}
@@ -144,11 +144,11 @@ build fails, and with 2 if the playbook is invalid.`,
 			if err != nil {
 				return err
 			}
-			if r, err = evaluateFor(cmd, client, in, args[0], r, false); err != nil {
+			if r, err = evaluateFor(cmd, client, in, path, r, false); err != nil {
 				return err
 			}
 			r.Projects.PrintNotes(cmd)
-			results, err := flags.build(cmd, client, r.Spec, args[0], false)
+			results, err := flags.build(cmd, client, r.Spec, path, false)
 			if err != nil {
 				return err
 			}
@@ -156,6 +156,7 @@ build fails, and with 2 if the playbook is invalid.`,
 		},
 	}
 	in.Flags(cmd)
+	in.ComposeFlags(cmd)
 	flags.addBuildFlags(cmd)
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
 	return cmd

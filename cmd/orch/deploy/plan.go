@@ -53,12 +53,12 @@ variables, commands and configs.
 Exits with 0 if there are no changes and with 3 if there are. Exits with 1 if a
 rollout would fail, or if services in other stacks need something that would be
 removed.`,
-		Args: cli.Exactly("a playbook"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cli.CheckOutput(output, "text", "json", "markdown"); err != nil {
 				return err
 			}
-			r, err := in.EvaluateFirst(cmd, args[0])
+			path := in.Path(args)
+			r, err := in.EvaluateFirst(cmd, path)
 			if err != nil {
 				return err
 			}
@@ -66,11 +66,11 @@ removed.`,
 			if err != nil {
 				return err
 			}
-			if r, err = forCluster(cmd, client, in, args[0], r, false); err != nil {
+			if r, err = forCluster(cmd, client, in, path, r, false); err != nil {
 				return err
 			}
-			source := build.Commits(cmd.Context(), cmd.ErrOrStderr(), args[0], r.Bundle, r.Spec)
-			plan, cluster, err := planFor(cmd, client, r, args[0], builds, file == "")
+			source := build.Commits(cmd.Context(), cmd.ErrOrStderr(), path, r.Bundle, r.Spec)
+			plan, cluster, err := planFor(cmd, client, r, path, builds, file == "")
 			switch {
 			case err != nil:
 				return err
@@ -81,10 +81,10 @@ removed.`,
 			}
 			plan.Source = withMessage(source, message)
 			if file != "" {
-				if err := writePlan(file, cluster, filepath.Dir(args[0]), plan, r); err != nil {
+				if err := writePlan(file, cluster, filepath.Dir(path), plan, r); err != nil {
 					return err
 				}
-				build.AdviseOn(cmd.ErrOrStderr(), r.Spec, filepath.Dir(args[0]), file)
+				build.AdviseOn(cmd.ErrOrStderr(), r.Spec, filepath.Dir(path), file)
 			}
 			if err := printPlanAs(cmd, client, plan, output); err != nil {
 				return err
@@ -108,6 +108,7 @@ removed.`,
 		},
 	}
 	in.Flags(cmd)
+	in.ComposeFlags(cmd)
 	builds.addBuildFlags(cmd)
 	messageFlag(cmd, &message)
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, json or markdown")

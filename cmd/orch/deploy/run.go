@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -54,15 +53,16 @@ network or process behind (volumes are kept).
 With -d, a context, or a cluster that already runs on this machine, it is the
 same as ` + "`orch deploy`" + `, whose help explains confirmations, plans and exit codes.`,
 		Example: "  orch run web.star\n  orch run web.star --set tag=v2",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if o.plan != "" {
-				return cli.UpTo(1)(cmd, args)
-			}
-			return cli.Exactly("a playbook")(cmd, args)
-		},
-		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, strings.Join(args, "")) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd, o.Path(args)) },
 	}
 	o.Flags(cmd)
+	o.ComposeFlags(cmd)
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if o.plan != "" && len(args)+len(o.Files) == 0 {
+			return nil
+		}
+		return o.Args(cmd, args)
+	}
 	o.addBuildFlags(cmd)
 	messageFlag(cmd, &o.message)
 	cmd.Flags().BoolVarP(&o.detach, "detach", "d", false, "leave the cluster running in the background")
@@ -86,7 +86,7 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	var result *language.Evaluated
 	if o.plan != "" && path == "" && o.Given() {
 		return cli.Exit(2, "orch: a plan includes its parameters: "+
-			"leave --set, --params and --env out, or plan again with them")
+			"leave --set, --params, --env, --env-file and --profile out, or plan again with them")
 	}
 	if o.plan != "" && o.noStart {
 		return cli.Exit(2, "orch: a plan starts its stack: leave out --no-start or --plan")
@@ -235,7 +235,7 @@ func (o *runOptions) deploy(
 		fmt.Fprintln(cmd.ErrOrStderr(), clients.Explain(err))
 		render.PrintFailedOutput(ctx, cmd.ErrOrStderr(), client, applied.Msg.Stack)
 		fmt.Fprintf(cmd.ErrOrStderr(), "This cluster ends with the command: "+
-			"`orch run -d %s` keeps it, with its logs.\n", strings.Join(cmd.Flags().Args(), " "))
+			"`orch run -d %s` keeps it, with its logs.\n", o.Words(cmd.Flags().Args()))
 		return &cli.ExitError{Code: 1}
 	}
 	return err

@@ -57,11 +57,11 @@ func sourceLine(file string, line int) string {
 }
 
 // paramsOf returns the params of a playbook or of a Compose file.
-func paramsOf(ctx context.Context, path string) ([]eval.Param, error) {
-	if !IsCompose(path) {
+func paramsOf(ctx context.Context, path string, s Selection) ([]eval.Param, error) {
+	if !s.isCompose(path) {
 		return eval.Params(path, Program())
 	}
-	p, err := (&importer{}).read(ctx, ProjectFile{Path: path})
+	p, err := (&importer{}).read(ctx, ProjectFile{Path: path, Selection: s})
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,7 @@ type Projects struct {
 	Files      []ProjectFile
 	FormerName string           // of the stack, if the playbook is itself a Compose file
 	Secrets    []compose.Secret // with absolute paths, and with the shell's values where those win
+	Selected   []string         // sentences about the files and profiles that count
 	Notes      []string
 	Unset      []compose.UnsetMount
 	Fixed      []string // variables whose values are in the playbook, so that no parameter changes them
@@ -35,6 +36,7 @@ type Projects struct {
 type ProjectFile struct {
 	Path   string `json:"path"`             // absolute
 	Module bool   `json:"module,omitempty"` // a playbook reads it with compose()
+	Selection
 }
 
 // Evaluated is a playbook's result with its Compose projects.
@@ -47,7 +49,7 @@ type Evaluated struct {
 
 // PrintNotes prints what the imports had to say.
 func (p *Projects) PrintNotes(cmd *cobra.Command) {
-	for _, n := range p.Notes {
+	for _, n := range slices.Concat(p.Selected, p.Notes) {
 		fmt.Fprintln(cmd.ErrOrStderr(), n)
 	}
 	for _, u := range p.Unset {

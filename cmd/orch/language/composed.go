@@ -1,15 +1,18 @@
 package language
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 
 	"orch/cmd/internal/cli"
+	"orch/internal/prose"
 	"orch/playbooks/compose"
 	"orch/playbooks/compose/project"
 	"orch/playbooks/eval"
@@ -20,7 +23,7 @@ func Program() eval.Program {
 	return eval.Program{Version: cli.Version, ReadCompose: func(file string) (*eval.Composed, error) {
 		im := &importer{}
 		c, err := im.composed(file)
-		for _, n := range im.projects.Notes {
+		for _, n := range slices.Concat(im.projects.Selected, im.projects.Notes) {
 			fmt.Fprintln(os.Stderr, n)
 		}
 		return c, err
@@ -32,16 +35,18 @@ type importer struct {
 	given    map[string]any // params, which are variables, too
 	target   compose.Target
 	projects Projects
+	todos    []compose.Note
 }
 
 // read returns the playbook that a Compose file stands for. The shell's variables only count if it is run itself: the
 // result of a playbook doesn't depend on them, except for the values of secrets.
 func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook, error) {
-	o := project.Options{Files: project.WithOverride(f.Path), Run: !f.Module, Shell: map[string]string{}}
-	for _, entry := range os.Environ() {
-		if name, value, _ := strings.Cut(entry, "="); o.Run {
-			o.Shell[name] = value
-		}
+	o := project.Options{Files: f.Files, EnvFiles: f.EnvFiles, Run: !f.Module, Shell: map[string]string{}}
+	if len(o.Files) == 0 {
+		o.Files = project.WithOverride(f.Path)
+	}
+	if o.Run {
+		o.Shell = shell()
 	}
 	for name, value := range im.given {
 		if value != nil {
@@ -54,9 +59,12 @@ func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook,
 	if err != nil {
 		return nil, composeError(filepath.Dir(f.Path), err)
 	}
-	made, err := compose.Import(p, compose.Options{
-		Module: f.Module, Deploy: true, Profiles: project.Profiles(os.Getenv("COMPOSE_PROFILES")), Target: im.target,
-	})
+	im.projects.Selected = append(im.projects.Selected, mergeNotes(f, o.Files, p.Values["COMPOSE_FILE"])...)
+	profiles := f.Profiles
+	if len(profiles) == 0 {
+		profiles = project.Profiles(os.Getenv("COMPOSE_PROFILES"))
+	}
+	made, err := compose.Import(p, compose.Options{Module: f.Module, Deploy: true, Profiles: profiles, Target: im.target})
 	if err != nil {
 		return nil, composeError(filepath.Dir(f.Path), err)
 	}
@@ -67,6 +75,14 @@ func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook,
 	}
 	if f.Path, err = filepath.Abs(f.Path); err != nil {
 		return nil, err
+	}
+	if f.Selection, err = f.Selection.absolute(); err != nil {
+		return nil, err
+	}
+	for _, n := range made.Notes {
+		if n.Todo {
+			im.todos = append(im.todos, n)
+		}
 	}
 	if im.projects.add(f, made); o.Run {
 		im.projects.FormerName = compose.StackName(p.FormerName)
@@ -84,12 +100,12 @@ func (im *importer) composed(file string) (*eval.Composed, error) {
 }
 
 // replacePlaybook changes the options for a Compose file: its playbook exists only in memory.
-func (im *importer) replacePlaybook(ctx context.Context, path string, o *eval.Options) error {
-	p, err := im.read(ctx, ProjectFile{Path: path})
+func (im *importer) replacePlaybook(ctx context.Context, f ProjectFile, o *eval.Options) error {
+	p, err := im.read(ctx, f)
 	if err != nil {
 		return err
 	}
-	abs, err := filepath.Abs(path)
+	abs, err := filepath.Abs(f.Path)
 	if err != nil {
 		return err
 	}
@@ -101,6 +117,7 @@ func (im *importer) replacePlaybook(ctx context.Context, path string, o *eval.Op
 		o.Unsaved[filepath.Join(dir, filepath.FromSlash(file))] = content
 	}
 	o.Params = maps.Clone(o.Params)
+	im.setProfiles(o, f.Profiles, p.Profiles)
 	for _, name := range p.Variables { // their values are in the playbook
 		delete(o.Params, name)
 	}
@@ -118,4 +135,22 @@ func (im *importer) replacePlaybook(ctx context.Context, path string, o *eval.Op
 		}
 	}
 	return nil
+}
+
+// setProfiles sets the params of the profiles that --profile names, so that the release records them for --keep.
+func (im *importer) setProfiles(o *eval.Options, wanted, known []string) {
+	for _, name := range wanted {
+		if name != "*" && !slices.Contains(known, name) {
+			im.projects.Selected = append(im.projects.Selected, fmt.Sprintf(
+				"No service has the profile %q: the project has %s.", name, cmp.Or(prose.List(known), "no profiles")))
+		}
+	}
+	for _, name := range known {
+		if o.Params[name] == nil && (slices.Contains(wanted, name) || slices.Contains(wanted, "*")) {
+			if o.Params == nil {
+				o.Params = map[string]any{}
+			}
+			o.Params[name] = true
+		}
+	}
 }

@@ -26,10 +26,9 @@ object such as volume.data, or stack. Add a dot and an argument of the builtin
 that declares it to narrow it down: web.replicas, web.update.order,
 web.env.PORT.`,
 		Example: "  orch eval web.star --set tag=v2\n  orch eval web.star --explain web.replicas",
-		Args:    cli.Exactly("a playbook"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("explain") {
-				return in.explain(cmd, args[0], explain, output)
+				return in.explain(cmd, in.Path(args), explain, output)
 			}
 			im := &importer{}
 			var err error
@@ -38,7 +37,7 @@ web.env.PORT.`,
 					return err
 				}
 			}
-			r, err := in.evaluateHere(cmd, args[0], im, target != "")
+			r, err := in.evaluateHere(cmd, in.Path(args), im, target != "")
 			if err != nil {
 				return err
 			}
@@ -54,6 +53,7 @@ web.env.PORT.`,
 		},
 	}
 	in.Flags(cmd)
+	in.ComposeFlags(cmd)
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, or json to also print errors as JSON")
 	cmd.Flags().StringVar(&explain, "explain", "", "print where the value of `name` came from, such as web.replicas")
 	cmd.Flags().BoolVar(&asAnswer, "answer", false, "print the result in the format that Evaluate reads")
@@ -64,12 +64,12 @@ web.env.PORT.`,
 }
 
 func paramsCommand() *cobra.Command {
+	in := &ParamFlags{}
 	var output string
 	cmd := &cobra.Command{
 		Use: "params PLAYBOOK", Short: "List a playbook's parameters without evaluating it",
-		Args: cli.Exactly("a playbook"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			params, err := paramsOf(cmd.Context(), args[0])
+			params, err := paramsOf(cmd.Context(), in.Path(args), in.Selection)
 			if err != nil {
 				return playbookError(err)
 			}
@@ -98,6 +98,7 @@ func paramsCommand() *cobra.Command {
 			return t.Print(cmd, output)
 		},
 	}
+	in.ComposeFlags(cmd)
 	cli.OutputFlag(cmd, &output)
 	return cmd
 }

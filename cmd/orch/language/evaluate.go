@@ -45,8 +45,11 @@ func (in *ParamFlags) evaluateInChild(cmd *cobra.Command, path string, flags ...
 	for _, s := range in.Set {
 		args = append(args, "--set="+s)
 	}
+	if args = append(args, in.Selection.flags()...); len(in.Files) == 0 {
+		args = append(args, "--", path)
+	}
 	var out bytes.Buffer
-	if err := runInChild(cmd.Context(), path, append(args, "--", path), &out); err != nil {
+	if err := runInChild(cmd.Context(), path, args, &out); err != nil {
 		fmt.Fprint(cmd.OutOrStdout(), out.String()) // errors, if -o json
 		return nil, reportPlaybookError(cmd, err)
 	}
@@ -73,7 +76,7 @@ func (in *ParamFlags) evaluateHere(cmd *cobra.Command, path string, im *importer
 	}
 	r, err := eval.Eval(cmd.Context(), o)
 	if err != nil {
-		if im.projects.PrintNotes(cmd); IsCompose(path) {
+		if im.projects.PrintNotes(cmd); in.isCompose(path) {
 			showSources(filepath.Dir(path), err)
 		}
 		return nil, reportPlaybookError(cmd, err)
@@ -101,8 +104,8 @@ func (in *ParamFlags) options(cmd *cobra.Command, path string, im *importer) (ev
 		Print: func(pos, text string) { fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", pos, text) },
 	}
 	im.given, o.Program.ReadCompose = params.Values, im.composed
-	if IsCompose(path) {
-		err = im.replacePlaybook(cmd.Context(), path, &o)
+	if in.isCompose(path) {
+		err = im.replacePlaybook(cmd.Context(), ProjectFile{Path: path, Selection: in.Selection}, &o)
 	}
 	return o, err
 }
@@ -126,6 +129,7 @@ type ParamFlags struct {
 	Set    []string // name=value
 	Params []string // files
 	Env    string   // name of a file in the playbook's folder params
+	Selection
 }
 
 // Flags adds the flags to a command.
@@ -138,7 +142,9 @@ func (in *ParamFlags) Flags(cmd *cobra.Command) {
 }
 
 // Given reports whether any parameter was set.
-func (in *ParamFlags) Given() bool { return len(in.Set) > 0 || len(in.Params) > 0 || in.Env != "" }
+func (in *ParamFlags) Given() bool {
+	return len(in.Set) > 0 || len(in.Params) > 0 || in.Env != "" || len(in.EnvFiles)+len(in.Profiles) > 0
+}
 
 // read returns the parameters that the flags set for a playbook.
 func (in *ParamFlags) read(playbook string) (*eval.ParamSet, error) {

@@ -28,6 +28,9 @@ func fmtCommand() *cobra.Command {
 			}
 			unformatted := 0
 			for _, path := range files {
+				if IsCompose(path) {
+					return cli.Exit(2, "orch: "+path+" is not a playbook: `orch fmt` only formats Starlark")
+				}
 				src, err := sizelimit.Text.ReadFile(path)
 				if err != nil {
 					return playbookError(err)
@@ -78,7 +81,10 @@ func lintCommand() *cobra.Command {
 		Long: `Read playbooks without evaluating them and report likely mistakes. Exits with 1
 if there are any. A comment "# lint: ignore RULE" at the end of a line disables
 a rule there. The warning that a volume needs a choice of copies goes to
-standard error, and doesn't change the exit code.`,
+standard error, and doesn't change the exit code.
+
+For a Compose file, the mistakes are the keys that orch can't carry over. The
+other notes go to standard error.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			files, err := eval.Files(args, ".star")
 			if err != nil {
@@ -86,6 +92,14 @@ standard error, and doesn't change the exit code.`,
 			}
 			all := []eval.Diagnostic{}
 			for _, path := range files {
+				if IsCompose(path) {
+					found, err := lintCompose(cmd, path)
+					if err != nil {
+						return err
+					}
+					all = append(all, found...)
+					continue
+				}
 				diagnostics, err := eval.Lint(path)
 				if err != nil {
 					return playbookError(err)

@@ -12,6 +12,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/internal/atomicfile"
+	"orch/internal/prose"
 	"orch/internal/sizelimit"
 	"orch/playbooks/compose"
 	"orch/playbooks/compose/project"
@@ -70,6 +71,15 @@ keys of the Compose Specification and how they are converted.
 }
 
 func (f *composeFlags) run(cmd *cobra.Command) error {
+	var err error
+	if len(f.Files) == 0 { // the shell's other variables don't belong in a playbook
+		if f.Files, err = project.Named(".", f.EnvFiles, shell()); err != nil {
+			return playbookError(err)
+		}
+	}
+	if len(f.Files) == 0 {
+		f.Files = project.Usual()
+	}
 	p, err := project.Read(cmd.Context(), f.Options)
 	dir := ""
 	if len(f.Files) > 0 {
@@ -88,6 +98,9 @@ func (f *composeFlags) run(cmd *cobra.Command) error {
 	playbook, err := compose.Import(p, f.compose)
 	if err != nil {
 		return playbookError(composeError(dir, err))
+	}
+	if len(f.Files) > 1 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Merging %s.\n", prose.List(f.Files))
 	}
 	for _, n := range playbook.Notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), n)

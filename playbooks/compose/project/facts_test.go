@@ -222,7 +222,7 @@ func (c *comparison) ports() {
 			delete(extra, k)
 			hints := []string{p.Published, "no ports"}
 			if from == 0 {
-				hints = append(hints, "without a number to publish")
+				hints = append(hints, "isn't published")
 			}
 			c.same("port "+k, true, got[k], hints...)
 		}
@@ -287,7 +287,7 @@ func (c *comparison) health() {
 	}
 	times := func(topic string, want *types.Duration, got *durationpb.Duration) {
 		if want != nil && *want != 0 {
-			c.same("health "+topic, time.Duration(*want), got.AsDuration(), "health check runs every", "other times")
+			c.same("health "+topic, time.Duration(*want), got.AsDuration(), "its own times")
 		}
 	}
 	interval, timeout := h.Interval, h.Timeout
@@ -298,7 +298,7 @@ func (c *comparison) health() {
 	times("timeout", timeout, got.GetTimeout())
 	times("start_period", h.StartPeriod, got.GetStartPeriod())
 	if h.Retries != nil && *h.Retries != 0 {
-		c.same("health retries", *h.Retries, got.GetRetries(), "other times")
+		c.same("health retries", *h.Retries, got.GetRetries(), "its own times")
 	}
 }
 

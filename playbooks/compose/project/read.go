@@ -44,8 +44,11 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 	files := o.Files
 	if len(files) == 0 {
 		var err error
-		if files, err = usual(); err != nil {
+		if files, err = Named(".", o.EnvFiles, o.Shell); err != nil {
 			return nil, err
+		}
+		if files == nil {
+			files = Usual()
 		}
 		if files == nil {
 			return nil, errors.New("there is no docker-compose.yml here: name the file, by -f FILE")
@@ -139,21 +142,23 @@ func Profiles(value string) []string {
 	return strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// usual returns the files that Compose would read in this folder.
-func usual() ([]string, error) {
-	values, _, err := environment(".", nil, nil, nil)
-	if err != nil {
+// Named returns the files that COMPOSE_FILE names, in shell or in the env files of a folder, or nil.
+func Named(dir string, envFiles []string, shell map[string]string) ([]string, error) {
+	values, _, err := environment(dir, envFiles, shell, nil)
+	if err != nil || values["COMPOSE_FILE"] == "" {
 		return nil, err
 	}
-	if files := values["COMPOSE_FILE"]; files != "" {
-		return strings.Split(files, cmp.Or(values["COMPOSE_PATH_SEPARATOR"], ":")), nil
-	}
+	return strings.Split(values["COMPOSE_FILE"], cmp.Or(values["COMPOSE_PATH_SEPARATOR"], ":")), nil
+}
+
+// Usual returns the files that Compose reads in this folder if none is named, or nil.
+func Usual() []string {
 	for _, names := range defaultNames {
 		if _, err := os.Stat(names[0]); err == nil {
-			return WithOverride(names[0]), nil
+			return WithOverride(names[0])
 		}
 	}
-	return nil, nil
+	return nil
 }
 
 // WithOverride returns a Compose file, and after it the one that Compose adds to a file of that name, if it exists.

@@ -1,0 +1,147 @@
+package language
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"orch/cmd/internal/cli"
+	"orch/internal/prose"
+	"orch/playbooks/compose/project"
+)
+
+// Selection is what the flags of `docker compose` say about a project.
+type Selection struct {
+	Files    []string `json:"files,omitempty"`     // exactly these are merged; none: a named file and its override
+	EnvFiles []string `json:"env_files,omitempty"` // none: .env
+	Profiles []string `json:"profiles,omitempty"`  // none: COMPOSE_PROFILES
+}
+
+// ComposeFlags adds the flags of a Selection to a command whose argument is a playbook or a Compose file, and checks
+// its arguments. Path returns the file.
+func (in *ParamFlags) ComposeFlags(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVarP(&in.Files, "file", "f", nil,
+		"Compose `file` instead of a playbook, without its override\nfile; may be repeated, later ones win")
+	cmd.Flags().StringArrayVar(&in.EnvFiles, "env-file", nil,
+		"read a Compose file's variables from this `file` instead\nof .env; may be repeated")
+	cmd.Flags().StringArrayVar(&in.Profiles, "profile", nil,
+		"run the services of a Compose `profile`; may be repeated,\n* means all")
+	cmd.Args = in.Args
+}
+
+// Args checks that a command has a playbook or Compose files. Without an argument or -f, it finds the files as Compose
+// does, provided that COMPOSE_FILE or a flag shows that Compose is meant.
+func (in *ParamFlags) Args(cmd *cobra.Command, args []string) error {
+	isSelected := len(in.Selection.flags()) > 0
+	switch {
+	case len(args) > 0 && isSelected && !IsCompose(args[0]):
+		return cli.Exit(2, "orch: -f, --env-file and --profile are for Compose files, but "+args[0]+
+			" is a playbook: use --set, --params or --env")
+	case len(args) > 0 && len(in.Files) > 0, len(args) > 1 && IsCompose(args[0]) && IsCompose(args[1]):
+		return cli.Exit(2, "orch: to merge Compose files, name each with -f, such as -f "+
+			strings.Join(append(args, in.Files...), " -f "))
+	case len(args) == 0 && len(in.Files) == 0:
+		var err error
+		if in.Files, err = project.Named(".", in.EnvFiles, shell()); err != nil {
+			return playbookError(err)
+		}
+		if len(in.Files) == 0 && isSelected {
+			in.Files = project.Usual()
+		}
+	}
+	for _, file := range in.Files {
+		if filepath.Ext(file) == ".star" {
+			return cli.Exit(2, "orch: -f is for Compose files: name the playbook "+file+" without it")
+		} else if file == "-" {
+			return cli.Exit(2, "orch: cannot read a Compose file from standard input: save it in the project's folder")
+		}
+	}
+	if len(in.Files) > 0 {
+		return nil
+	}
+	return cli.Exactly("a playbook")(cmd, args)
+}
+
+// Path returns the playbook or the first Compose file of a command whose arguments have been checked, or "".
+func (in *ParamFlags) Path(args []string) string {
+	if len(in.Files) > 0 {
+		return in.Files[0]
+	}
+	return strings.Join(args, "")
+}
+
+// Words returns the arguments that make another command read the same files.
+func (in *ParamFlags) Words(args []string) string {
+	return strings.Join(append(in.Selection.flags(), args...), " ")
+}
+
+// isCompose is IsCompose, except that -f takes files of any name.
+func (s Selection) isCompose(path string) bool { return len(s.Files) > 0 || IsCompose(path) }
+
+func (s Selection) flags() (all []string) {
+	for _, file := range s.Files {
+		all = append(all, "-f", file)
+	}
+	for _, file := range s.EnvFiles {
+		all = append(all, "--env-file", file)
+	}
+	for _, name := range s.Profiles {
+		all = append(all, "--profile", name)
+	}
+	return all
+}
+
+// absolute returns a selection that means the same in any folder.
+func (s Selection) absolute() (Selection, error) {
+	for _, paths := range []*[]string{&s.Files, &s.EnvFiles} {
+		var all []string
+		for _, path := range *paths {
+			abs, err := filepath.Abs(path)
+			if err != nil {
+				return s, err
+			}
+			all = append(all, abs)
+		}
+		*paths = all
+	}
+	return s, nil
+}
+
+// shell returns the variables of this process.
+func shell() map[string]string {
+	all := map[string]string{}
+	for _, entry := range os.Environ() {
+		name, value, _ := strings.Cut(entry, "=")
+		all[name] = value
+	}
+	return all
+}
+
+// mergeNotes says which files a project consists of, if that isn't just the one that was named. files are those that
+// were read, and named is the value of COMPOSE_FILE.
+func mergeNotes(f ProjectFile, files []string, named string) (notes []string) {
+	var names []string
+	for _, file := range files {
+		names = append(names, filepath.Base(file))
+	}
+	isChosen := len(f.Files) > 0
+	switch {
+	case len(names) < 2:
+	case isChosen:
+		notes = append(notes, "Merging "+prose.List(files)+".")
+	case f.Module:
+		notes = append(notes, fmt.Sprintf("Merging %s. To leave the override out, give compose() a file that only has "+
+			"`include: [%s]`.", prose.List(names), names[0]))
+	default:
+		notes = append(notes, fmt.Sprintf("Merging %s. To leave the override out, use `-f %s`.",
+			prose.List(names), f.Path))
+	}
+	if named != "" && !isChosen && !f.Module && named != strings.Join(names, ":") {
+		notes = append(notes, fmt.Sprintf("Ignoring COMPOSE_FILE=%s, because the command names a file: name none to "+
+			"use it.", named))
+	}
+	return notes
+}
