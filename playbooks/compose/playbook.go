@@ -92,6 +92,9 @@ func (im *importer) playbook() *Playbook {
 		Name: im.stack(), Text: []byte(p.out.String()), Lines: p.lines, Files: im.files, Secrets: im.neededSecrets(),
 		Notes: sortedNotes(append(im.notes, UnsetVariables(im.vars.unset)...)), Unset: im.unset, Buildable: im.buildable,
 	}
+	for _, p := range im.profiles {
+		out.Profiles = append(out.Profiles, p.name)
+	}
 	others := maps.Clone(im.vars.fixed)
 	for _, v := range im.vars.all {
 		if others[v.name] = !v.task; v.printed && v.secret == nil && !v.task {
