@@ -15,7 +15,8 @@ import (
 // reason (pullRequiredImages in github.com/docker/compose, pkg/compose/pull.go). From then on, the host has it.
 
 // builtLabel and the name of a service or sidecar is the label of a service that says which missing image is built.
-const builtLabel = "orch.built."
+// It has no dot, so a team needs no grant for it.
+const builtLabel = "orch-built-"
 
 // BuildChoice says what a service with both build and image runs.
 type BuildChoice struct {

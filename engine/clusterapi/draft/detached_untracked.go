@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -63,11 +64,19 @@ func (c *mountCheck) covered(svc *api.ServiceSpec) (all []*api.DetachedData) {
 
 func (c *mountCheck) describeCovered(svc *api.ServiceSpec, m *api.Mount, t *api.Task) *api.DetachedData {
 	target, source := path.Clean(m.Target), c.names.Declared(m.Source)
+	advice := fmt.Sprintf("To keep that, first save it with the database's own tools or `orch cp %s FOLDER`, and "+
+		"put it back after you deploy.", shellwords.Quote(t.SlotId+":"+target))
+	if m.FromImage {
+		key := strings.TrimPrefix(t.SlotId, t.ServiceId+".")
+		advice = fmt.Sprintf("Later updates will keep it. To keep it this time, dump it with the database's own tools, "+
+			"or run `orch cp -a %s - >data.tar` while nothing writes to it, and `orch volume import %s data.tar` after "+
+			"you deploy.", shellwords.Quote(t.SlotId+":"+target+"/."),
+			api.VolumeID(c.next.Name, spec.Data{Name: source}.NameInSlot(key)))
+	}
 	return &api.DetachedData{
 		Service: svc.Name, Path: target, Replacement: source, StartsEmpty: true, Origin: m.Origin,
 		Text: fmt.Sprintf("%s gets %s at %s; what it has there now is in its container, and is deleted with the task",
 			svc.Name, describedName(source), target),
-		Advice: fmt.Sprintf("To keep that, first save it with the database's own tools or `orch cp %s FOLDER`, and "+
-			"put it back after you deploy.", shellwords.Quote(t.SlotId+":"+target)),
+		Advice: advice,
 	}
 }
