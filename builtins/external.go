@@ -70,7 +70,7 @@ func (c *call) joined() *api.NetworkSpec {
 	if !c.bool("external") {
 		c.errorf("name", "%q belongs to another stack: add external = True to join it", n.Name)
 	}
-	for _, p := range []string{"shared", "encrypted", "internal", "subnet", "labels"} {
+	for _, p := range []string{"shared", "encrypted", "internal", "subnet", "labels", "compose_name"} {
 		if c.has(p) {
 			c.errorf(p, "%s is up to the stack that declares %q", p, n.Name)
 		}

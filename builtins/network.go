@@ -74,6 +74,9 @@ var networkFunc = &Func{
 		{Name: "external", Kind: boolKind, Default: "False",
 			Doc: "Use an existing network: one that another stack shares, or a Docker network on the nodes."},
 		{Name: "labels", Kind: dict(scalarKind), Default: "{}", Doc: "Labels of the network."},
+		{Name: "compose_name", Kind: textKind, Default: "None",
+			Doc: "Name by which services with compose_project in other stacks join it as an external network. None " +
+				"means PROJECT_NAME if such a service is on it."},
 	},
 	Elsewhere: map[string]string{
 		"driver":     "the engine chooses the driver",
@@ -88,7 +91,10 @@ var networkFunc = &Func{
 		n := &api.NetworkSpec{
 			Name: c.objectName(), Encrypted: c.bool("encrypted"), Internal: c.bool("internal"),
 			Shared: c.bool("shared"), Subnet: c.str("subnet"), External: c.bool("external"), Labels: c.dict("labels"),
-			Origin: c.origin(),
+			ComposeName: c.str("compose_name"), Origin: c.origin(),
+		}
+		if n.ComposeName != "" && n.External {
+			c.errorf("compose_name", "compose_name is up to the stack that declares the network")
 		}
 		if n.Subnet != "" {
 			if p, err := netip.ParsePrefix(n.Subnet); err != nil || p != p.Masked() {

@@ -20,6 +20,10 @@ var running = []Param{
 			"secret on its own is short for its value. A variable whose value is None is omitted."},
 	{Name: "networks", Kind: list(kindOf("network")), Default: "[]",
 		Doc: `Networks to join. The default is the stack's network "default". Processes use their host's network.`},
+	{Name: "compose_project", Kind: textKind, Default: "None",
+		Doc: "Have and resolve the names that Docker Compose gives in a project of this name: PROJECT-SERVICE-1, " +
+			"SERVICE.NETWORK, the services of other projects on a common network, and the containers on an external " +
+			"one. An external network may then also be the one that another project creates."},
 	{Name: "mounts", Kind: list(kindOf("mount")), Default: "[]",
 		Doc: "Volumes, host paths and memory to mount: mount(), bind() and tmpfs()."},
 	{Name: "keep_image_volumes", Kind: boolKind, Default: "False",
@@ -126,6 +130,9 @@ var serviceFunc = &Func{
 		{Name: "health", Kind: kindOf("health"), Default: "None",
 			Doc: "Readiness check: only healthy tasks receive traffic, and rollouts and ready() wait for it. None " +
 				"means the image's HEALTHCHECK, if it has one; health.none() disables the check."},
+		{Name: "serve_unready", Kind: boolKind, Default: "False",
+			Doc: "While no task is ready, let the service's name and published ports lead to the tasks that run. Use " +
+				"it for peers whose health checks need each other. Routes only ever lead to ready tasks."},
 		{Name: "liveness", Kind: kindOf("health"), Default: "None",
 			Doc: "Liveness check: a task that fails it is replaced."},
 		{Name: "alerts", Kind: list(kindOf("alert")), Default: "[]",
@@ -206,7 +213,7 @@ func (c *call) service() *Service {
 	t := c.task()
 	s := &api.ServiceSpec{
 		Name: c.str("name"), Task: t, Placement: &api.Placement{Constraints: c.strings("constraints")},
-		Labels: c.dict("labels"), Origin: c.origin(),
+		Labels: c.dict("labels"), ComposeProject: c.str("compose_project"), Origin: c.origin(),
 	}
 	c.folderCopies(s)
 	if c.declared != nil {
@@ -275,7 +282,7 @@ func (c *call) jobPart(s *api.ServiceSpec) {
 func (c *call) servicePart(s *api.ServiceSpec) {
 	t := s.Task
 	s.Mode = c.str("mode")
-	t.Drain = c.duration("drain")
+	t.Drain, s.ServeUnready = c.duration("drain"), c.bool("serve_unready")
 	if s.Mode == api.ModeGlobal {
 		if c.has("replicas") {
 			c.errorf("replicas", "a global service runs one task on every node, so replicas can't be given")

@@ -13,6 +13,7 @@ import (
 	"orch/agent/dataplane/dns"
 	"orch/agent/dataplane/endpoints"
 	"orch/agent/dataplane/overlay"
+	"orch/agent/dataplane/sockets"
 	"orch/engine/api"
 	"orch/internal/prose"
 )
@@ -33,8 +34,8 @@ type probed struct {
 func probe(ctx context.Context, p endpoints.Probe) probed {
 	r := probed{Probe: p}
 	var work sync.WaitGroup
-	work.Go(func() { r.names = inNamespace(p.Namespace, func() error { return resolve(ctx, p) }) })
-	r.err = inNamespace(p.Namespace, func() (err error) {
+	work.Go(func() { r.names = sockets.InNamespace(p.Namespace, func() error { return resolve(ctx, p) }) })
+	r.err = sockets.InNamespace(p.Namespace, func() (err error) {
 		send := func(targets map[string][]string, size int) (map[string][]string, error) {
 			ctx, cancel := context.WithTimeout(ctx, checkWithin)
 			defer cancel()

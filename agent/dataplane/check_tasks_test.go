@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"orch/agent/dataplane/endpoints"
+	"orch/agent/dataplane/sockets"
 	"orch/engine/api"
 )
 
@@ -46,7 +47,7 @@ func TestFramesBetweenTasks(t *testing.T) {
 	_, here := newNamespace(t)
 	other, there := newNamespace(t)
 	configure := func(path, address string, mtu int) error {
-		return inNamespace(path, func() error {
+		return sockets.InNamespace(path, func() error {
 			link, err := netlink.LinkByName("eth0")
 			if err != nil {
 				return err
@@ -55,7 +56,7 @@ func TestFramesBetweenTasks(t *testing.T) {
 			return errors.Join(netlink.AddrAdd(link, a), netlink.LinkSetMTU(link, mtu), netlink.LinkSetUp(link))
 		})
 	}
-	err := inNamespace(here, func() error {
+	err := sockets.InNamespace(here, func() error {
 		return netlink.LinkAdd(&netlink.Veth{
 			LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "eth0", PeerNamespace: netlink.NsFd(other),
 		})

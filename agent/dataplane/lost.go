@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"orch/agent/dataplane/endpoints"
+	"orch/agent/dataplane/sockets"
 	"orch/agent/dataplane/vip"
 	"orch/engine/api"
 	"orch/internal/wake"
@@ -44,7 +45,7 @@ func (p *Plane) resetLost(ctx context.Context) {
 		for _, n := range affected {
 			work.Go(func() error {
 				var waits bool
-				err := inNamespace(n.Path, func() (err error) {
+				err := sockets.InNamespace(n.Path, func() (err error) {
 					waits, err = p.resetLostIn(ctx, n, now)
 					return err
 				})

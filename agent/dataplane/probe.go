@@ -7,45 +7,9 @@ import (
 	"maps"
 	"net"
 	"os"
-	"runtime"
 	"slices"
 	"time"
-
-	"github.com/vishvananda/netns"
 )
-
-// inNamespace calls do on a thread in a task's network namespace. It returns os.ErrNotExist if the task has ended.
-func inNamespace(path string, do func() error) error {
-	result := make(chan error)
-	go func() {
-		runtime.LockOSThread() // a thread that can't return to the host's namespace ends with the goroutine
-		result <- func() error {
-			host, err := netns.Get()
-			if err != nil {
-				return err
-			}
-			defer host.Close()
-			task, err := netns.GetFromPath(path)
-			if err != nil {
-				return err
-			}
-			defer task.Close()
-			if task.Equal(host) { // a process of the host has the task's pid now
-				return os.ErrNotExist
-			}
-			if err := netns.Set(task); err != nil {
-				return err
-			}
-			defer func() {
-				if netns.Set(host) == nil {
-					runtime.UnlockOSThread()
-				}
-			}()
-			return do()
-		}()
-	}()
-	return <-result
-}
 
 const (
 	// probePort is that of the discard service (RFC 863), on which no task listens.

@@ -98,7 +98,7 @@ func (c *sidecars) status(s *sidecar) *api.TaskStatus {
 func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) {
 	t := c.a.t
 	spec, secretEnv := api.FillProgram(proto.CloneOf(s.Task), t.Secrets)
-	spec.Dns, spec.DnsSearch = t.Spec.Dns, t.Spec.DnsSearch
+	spec.Dns, spec.DnsSearch, spec.DockerAliases = t.Spec.Dns, t.Spec.DnsSearch, t.Spec.DockerAliases
 	as := &api.Assignment{
 		TaskId: c.id(s, run), Desired: api.TaskDesired_TASK_DESIRED_RUN, CreatedAt: timestamppb.New(c.a.created),
 		Stack: t.Stack, Service: t.Service, Slot: t.Slot, Version: t.Version, Labels: t.Labels, Networks: t.Networks,

@@ -113,7 +113,7 @@ func (n TaskNames) fillList(list []string) []string {
 
 // TaskTexts returns all texts of a task in which FillSpec replaces placeholders.
 func TaskTexts(t *TaskSpec) []string {
-	texts := slices.Concat([]string{t.GetHostname()}, t.GetCommand(), t.GetEntrypoint())
+	texts := slices.Concat([]string{t.GetHostname()}, t.GetCommand(), t.GetEntrypoint(), t.GetDockerAliases())
 	for _, m := range t.GetMounts() {
 		texts = append(texts, m.Source)
 	}
@@ -131,6 +131,7 @@ func (n TaskNames) FillSpec(t *TaskSpec) *TaskSpec {
 	t = proto.CloneOf(t)
 	t.Hostname, t.Env = n.Fill(t.Hostname), n.FillMap(t.Env)
 	t.Command, t.Entrypoint = n.fillList(t.Command), n.fillList(t.Entrypoint)
+	t.DockerAliases = n.fillList(t.DockerAliases)
 	for _, m := range t.Mounts {
 		m.Source, m.Alias = n.Fill(m.Source), n.Fill(m.Alias)
 	}

@@ -82,7 +82,7 @@ func recheckLimits(ctx context.Context, v state.View, next *api.StackSpec) error
 }
 
 func (c *confinement) checkGrants(next *api.StackSpec) error {
-	all := grants.Reaches(c.view, next)
+	all := grants.Reaches(c.view, c.withJoinedNetworks(next))
 	// A Docker volume keeps the options that it was created with, whatever later releases declare.
 	for _, vol := range next.Volumes {
 		all = c.withVolumes(all, next.Name, func(old *api.VolumeSpec) bool {

@@ -68,7 +68,7 @@ func (s *Server) Apply(
 func (s *Server) drafts() *draft.Builder {
 	return &draft.Builder{
 		View: s.Store.View, Key: s.Key, Watch: s.Watch, Evaluator: s.Evaluator, Strategy: s.Strategy, Nodes: s.Nodes,
-		Admit: s.admit,
+		Admit: s.admit, MayFindNetwork: mayFindNetwork,
 	}
 }
 

@@ -37,9 +37,17 @@ func (f *feed) note(d state.Delta) {
 		}
 		if before.GetSpec() != after.GetSpec() || before.GetRemoved() != after.GetRemoved() ||
 			len(before.GetAddresses()) != len(after.GetAddresses()) ||
+			!maps.Equal(before.GetNamedSince(), after.GetNamedSince()) ||
 			state.IsAsleep(before) != state.IsAsleep(after) ||
 			(state.Replicas(before) == 0) != (state.Replicas(after) == 0) {
 			f.touchService(r.Id)
+		}
+		if before.GetSpec().GetServeUnready() != after.GetSpec().GetServeUnready() {
+			for _, t := range f.view.TasksOf(r.Id) {
+				if state.Listed(t) {
+					f.touch(r.Id, row{taskRow, t.Id})
+				}
+			}
 		}
 	case *api.Rollout:
 		if before, after := sides[*api.Rollout](d); !state.TrafficOf(after).Equal(state.TrafficOf(before)) {

@@ -94,7 +94,9 @@ func (a assigner) service(svc *api.Service) *api.EndpointService {
 	s := &api.EndpointService{
 		Id: svc.Id, Ports: ports(a.view, svc), Addresses: byNetwork(svc.Stack, svc.Addresses), Idle: a.view.Idle(svc),
 		Aliases: svc.Spec.GetAliases(), Process: svc.Spec.GetTask().GetRuntime() == api.RuntimeProcess,
-		Routes: a.view.ServedRoutes(svc),
+		Routes: a.view.ServedRoutes(svc), ServeUnready: svc.Spec.GetServeUnready(),
+		ComposeProject: svc.Spec.GetComposeProject(), NetworkNames: byNetwork(svc.Stack, svc.Spec.GetNetworkNames()),
+		NamedSince: byNetwork(svc.Stack, state.NamedSince(svc)),
 	}
 	if auto := svc.Spec.GetAutoscale(); auto != nil {
 		s.Autoscaled, s.Asleep, s.Ignore = true, state.IsAsleep(svc) && !s.Idle, auto.Ignore
@@ -237,17 +239,19 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 		TaskId: t.Id, ServiceId: service, NodeId: t.NodeId, Address: t.Status.GetAddress(),
 		Draining: part == state.Draining, Starting: part == state.Out,
 		Version: t.Version, HostPorts: task.GetHostPorts(), Resolvers: task.GetDns(),
-		Slot:      strings.TrimPrefix(t.SlotId, t.ServiceId+"."),
-		Addresses: byNetwork(v.Service(t.ServiceId).GetStack(), t.Addresses),
+		Slot:       strings.TrimPrefix(t.SlotId, t.ServiceId+"."),
+		Addresses:  byNetwork(v.Service(t.ServiceId).GetStack(), t.Addresses),
+		Unready:    state.IsUnready(t) && v.Service(t.ServiceId).GetSpec().GetServeUnready(),
+		AsksDocker: len(task.GetDockerAliases()) > 0,
 	}
 }
 
-// byNetwork returns addresses by network id instead of network name.
-func byNetwork(stack string, byName map[string]string) map[string]string {
+// byNetwork returns values by network id instead of network name.
+func byNetwork[T any](stack string, byName map[string]T) map[string]T {
 	if len(byName) == 0 {
 		return nil
 	}
-	all := make(map[string]string, len(byName))
+	all := make(map[string]T, len(byName))
 	for name, a := range byName {
 		all[state.NetworkID(stack, name)] = a
 	}

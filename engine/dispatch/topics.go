@@ -24,8 +24,11 @@ const (
 	stackTopic                    // for nodes that reach a stack without a network, as processes do: its services
 )
 
-// listed reports whether the table has a row for a service, which may be nil.
-func listed(svc *api.Service) bool { return len(svc.GetSpec().GetPorts())+len(svc.GetAddresses()) > 0 }
+// listed reports whether the table has a row for a service, which may be nil. The row of a job only says which names
+// its tasks resolve.
+func listed(svc *api.Service) bool {
+	return len(svc.GetSpec().GetPorts())+len(svc.GetAddresses()) > 0 || svc.GetSpec().GetComposeProject() != ""
+}
 
 // topicsOf returns the topics of a service. Its stable spec counts, too: connections by a port that an update closes
 // are still in flight.

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"regexp"
 	"slices"
 
 	"orch/engine/api"
@@ -33,3 +34,20 @@ func HasNetwork(n *api.Node, name string) bool {
 	}
 	return true
 }
+
+// ListsNetwork reports whether a node's Docker is known to have a network of that name that orch didn't create.
+func ListsNetwork(n *api.Node, name string) bool {
+	return slices.ContainsFunc(n.GetFacts().GetRuntimes(), func(r *api.RuntimeFacts) bool {
+		return r.Name == api.RuntimeDocker && slices.Contains(r.Networks, name)
+	})
+}
+
+// HasDockerNames reports whether the name of an external network means one on which Docker gives names to containers.
+func HasDockerNames(network string) bool {
+	return !Elsewhere(network) && network != "host" && network != "none" && network != "bridge"
+}
+
+var composeProject = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
+
+// IsComposeProject reports whether a service's compose_project may have this value.
+func IsComposeProject(name string) bool { return composeProject.MatchString(name) }

@@ -91,6 +91,12 @@ func (v *validator) references() {
 
 // networks checks the networks of the stack, and how it refers to those of others.
 func (v *validator) networks() {
+	for _, s := range v.spec.Services {
+		if s.ComposeProject != "" && !IsComposeProject(s.ComposeProject) {
+			v.problem(s.Origin, "service %q: compose_project %q: use 1 to 63 of a-z, 0-9, _ and -, starting with a "+
+				"letter or digit", s.Name, s.ComposeProject)
+		}
+	}
 	for _, n := range v.spec.Networks {
 		origin := firstOf(n.Origin, v.spec.Origin)
 		stack, name := SplitServiceID(n.Name)

@@ -76,6 +76,7 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 		svc.Release = r.Number
 	}
 	w.keepCount(old, svc)
+	w.noteNames(svc, s)
 	w.putServiceRow(svc)
 	w.retryTasks(r, svc)
 	w.forgetVersions(svc)
@@ -192,6 +193,7 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 	if stopped && version != old.GetVersion() { // it gets no step, but its stack's start shows whether it works
 		w.wakeFor(w.Stack(r.Stack).GetRelease(), svc)
 	}
+	w.noteNames(svc, s)
 	w.putServiceRow(svc)
 }
 

@@ -56,7 +56,7 @@ func (w *writer) putNetworks(r *api.Release) error {
 	mtu, routes := sync.OnceValue(w.mtu), sync.OnceValue(w.hostRoutes) // both read all nodes
 	for _, n := range r.Spec.Networks {
 		if spec.Elsewhere(n.Name) {
-			if why := w.JoinProblem(n.Name); why != "" {
+			if why := w.JoinProblem(n); why != "" {
 				return refuse(NotFound, "network %q can't be joined: %s", n.Name, why)
 			}
 			continue
@@ -221,7 +221,7 @@ func (w *writer) forgetNetworks(r *api.Release) {
 		}
 	}
 	for _, n := range w.NetworksOf(r.Stack) {
-		if !used[n.Spec.Name] && len(w.usersElsewhere(n)) == 0 {
+		if !used[n.Spec.Name] && len(w.UsersElsewhere(n)) == 0 {
 			w.delete(networkTable, n)
 		}
 	}

@@ -57,6 +57,13 @@ func RotationOf(t *api.Task) Rotation {
 	return Out
 }
 
+// IsUnready reports whether a task runs and is wanted, but isn't ready. With serve_unready, such tasks get traffic
+// while their service has no ready one.
+func IsUnready(t *api.Task) bool {
+	return Wanted(t) && t.Status.GetState() >= api.TaskState_TASK_STATE_STARTING && !t.Unreachable &&
+		t.Console == nil && t.Status.UnobservedSince == nil && RotationOf(t) == Out
+}
+
 // part is the entry of a task in the endpoint table.
 type part struct {
 	rotation Rotation
@@ -118,7 +125,10 @@ func lingeringKey(t *api.Task) string {
 // its epoch: the change counts once every node has applied that epoch.
 func (w *writer) putTask(old, t *api.Task) {
 	was, is := partOf(old), partOf(t)
-	if (was != is || is.rotation != Out && old.GetStatus().GetAddress() != t.Status.GetAddress()) &&
+	isUnready := IsUnready(t)
+	hasMoved := old.GetStatus().GetAddress() != t.Status.GetAddress()
+	if (was != is || is.rotation != Out && hasMoved ||
+		(isUnready != IsUnready(old) || isUnready && hasMoved) && w.Service(t.ServiceId).GetSpec().GetServeUnready()) &&
 		Reached(w.View, t.ServiceId, t.Version) {
 		t.Epoch = w.index
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,16 +15,17 @@ import (
 // What stacks have of each other: networks, and services that others wait for.
 //
 // A shared network belongs to the stack that declares it. Services of other stacks join it by its
-// id, STACK/NETWORK; it stays, and stays shared, as long as one of them uses it.
+// id, STACK/NETWORK; it stays, and stays shared, as long as one of them uses it. The same
+// holds for a network that they have joined by its name under Compose, which needn't be shared.
 
 // LeaveFirst is the way out when a network can't go, or can't stop being shared.
 const LeaveFirst = "remove these services, or release their stacks without the network, first"
 
-// JoinProblem returns why other stacks can't join the network with an id, and what to do about it, or
-// "" if they can.
-func (v View) JoinProblem(id string) string {
-	stack, name := spec.SplitServiceID(id)
-	st, n := v.Stack(stack), v.Network(id)
+// JoinProblem returns why a stack can't join the network of another one as it declares it, and what to do about it, or
+// "" if it can.
+func (v View) JoinProblem(joined *api.NetworkSpec) string {
+	stack, name := spec.SplitServiceID(joined.Name)
+	st, n := v.Stack(stack), v.Network(joined.Name)
 	switch {
 	case st == nil || st.Removed:
 		return fmt.Sprintf("there is no stack %q: deploy it first", stack)
@@ -38,7 +40,7 @@ func (v View) JoinProblem(id string) string {
 			return fmt.Sprintf("stack %q has no shared network: declare network(%q, shared = True) there", stack, name)
 		}
 		return fmt.Sprintf("stack %q has no network %q; it shares %s", stack, name, strings.Join(shared, ", "))
-	case !n.Spec.GetShared():
+	case !n.Spec.GetShared() && (joined.ComposeName == "" || joined.ComposeName != n.Spec.ComposeName):
 		return fmt.Sprintf("stack %q doesn't share it: declare network(%q, shared = True) there", stack, name)
 	}
 	return ""
@@ -49,10 +51,10 @@ func (v View) JoinProblem(id string) string {
 func (v View) StillUsed(stack string, next []*api.NetworkSpec) string {
 	var all []string
 	for _, n := range v.NetworksOf(stack) {
-		if !n.Spec.GetShared() || shares(next, n.Spec.Name) {
+		if shares(next, n.Spec.Name) || !n.Spec.Shared && composeName(next, n.Spec.Name) == n.Spec.ComposeName {
 			continue
 		}
-		if users := v.usersElsewhere(n); len(users) > 0 {
+		if users := v.UsersElsewhere(n); len(users) > 0 {
 			all = append(all, fmt.Sprintf("network %q is used by %s", n.Id, strings.Join(users, ", ")))
 		}
 	}
@@ -63,10 +65,18 @@ func shares(networks []*api.NetworkSpec, name string) bool {
 	return slices.ContainsFunc(networks, func(n *api.NetworkSpec) bool { return n.Name == name && n.Shared })
 }
 
-// usersElsewhere returns the ids of the services and consoles of other stacks that are on a network, or will be, or
+// composeName returns the name under Compose that a stack gives one of its networks, or "".
+func composeName(networks []*api.NetworkSpec, name string) string {
+	if n := spec.Find(networks, name); n != nil && !n.External {
+		return n.ComposeName
+	}
+	return ""
+}
+
+// UsersElsewhere returns the ids of the services and consoles of other stacks that are on a network, or will be, or
 // may be rolled back to it, sorted.
-func (v View) usersElsewhere(n *api.Network) (ids []string) {
-	if !n.Spec.GetShared() {
+func (v View) UsersElsewhere(n *api.Network) (ids []string) {
+	if !n.Spec.GetShared() && n.Spec.GetComposeName() == "" {
 		return nil
 	}
 	joins := func(s *api.ServiceSpec) bool { return slices.Contains(s.GetTask().GetNetworks(), n.Id) }
@@ -99,15 +109,18 @@ func (v View) usersElsewhere(n *api.Network) (ids []string) {
 }
 
 // share records which of a stack's networks others may join: those that are declared as shared, and
-// those that others use.
+// those that others use. It does the same for their names under Compose.
 func (w *writer) share(stack string, declared []*api.NetworkSpec) {
 	for _, old := range w.NetworksOf(stack) {
-		shared := shares(declared, old.Spec.Name) || len(w.usersElsewhere(old)) > 0
-		if shared == old.Spec.GetShared() {
+		shared, name := shares(declared, old.Spec.Name), composeName(declared, old.Spec.Name)
+		if (old.Spec.Shared && !shared || old.Spec.ComposeName != "" && name == "") && len(w.UsersElsewhere(old)) > 0 {
+			shared, name = shared || old.Spec.Shared, cmp.Or(name, old.Spec.ComposeName)
+		}
+		if shared == old.Spec.Shared && name == old.Spec.ComposeName {
 			continue
 		}
 		n := proto.CloneOf(old)
-		n.Spec.Shared = shared
+		n.Spec.Shared, n.Spec.ComposeName = shared, name
 		w.put(networkTable, n)
 	}
 }

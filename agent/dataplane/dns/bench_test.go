@@ -19,7 +19,7 @@ func BenchmarkLookup(b *testing.B) {
 			name := fmt.Sprint("s", n-1, ".stack")
 			zones := []*zone{newZone(z)}
 			for b.Loop() {
-				if lookup(zones, "s", name) == nil {
+				if lookup(zones, &api.NameClient{Stack: "s"}, name) == nil {
 					b.Fatal("not found")
 				}
 			}

@@ -24,6 +24,7 @@ type zone struct {
 	services map[string][]*api.NamedService
 	aliases  map[string][]*api.NamedService
 	members  map[string]member // by address
+	compose  composeNames
 }
 
 // member is a task with its service.
@@ -45,7 +46,7 @@ func newZone(z *api.Zone) *zone {
 		full := s.Name + "." + s.Stack
 		all[s.Name], all[full] = append(all[s.Name], s), append(all[full], s)
 	}
-	return &zone{z, all, aliases, members}
+	return &zone{z, all, aliases, members, newComposeNames(z.Services)}
 }
 
 // of returns the services that a client means by "NAME.STACK", or by "NAME" alone: that of its own
@@ -73,10 +74,10 @@ func (z *zone) aliased(stack, name string) []*api.NamedService {
 	return slices.DeleteFunc(slices.Clone(all), func(s *api.NamedService) bool { return s.Stack != stack })
 }
 
-// lookup returns the result of a name for a client of a stack, from the first zone that has its service,
-// or nil.
-func lookup(zones []*zone, stack, name string) *found {
-	port := ""
+// lookup returns the result of a name for a client, from the first zone that has its service, or nil. The client is nil
+// if it isn't known yet.
+func lookup(zones []*zone, c *api.NameClient, name string) *found {
+	stack, port := c.GetStack(), ""
 	labels := strings.SplitN(name, ".", 3)
 	if len(labels) == 3 && strings.HasPrefix(labels[0], "_") && (labels[1] == "_tcp" || labels[1] == "_udp") {
 		port, name = labels[0][1:], labels[2]
@@ -90,6 +91,13 @@ func lookup(zones []*zone, stack, name string) *found {
 				}
 			}
 		}
+	}
+	if c.GetCompose() { // those names include the aliases
+		f := lookupCompose(zones, c, name)
+		if f != nil {
+			f.port = port
+		}
+		return f
 	}
 	for _, z := range zones { // a service's own name wins, in whichever network it is
 		if all := z.aliased(stack, name); len(all) > 0 {

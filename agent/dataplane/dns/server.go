@@ -3,7 +3,8 @@
 // "tasks.NAME" to its tasks in rotation, and "SLOT.NAME" to one task; each may be followed
 // by ".STACK", and has to be for services of other stacks. A task finds itself under its
 // service's name until it is ready. Other names are forwarded to the task's own resolvers,
-// or else to the host's.
+// or else to the host's. Tasks of a Compose project also resolve the names that Compose
+// gives, and on a network of Docker, their other names are forwarded to Docker's resolver.
 package dns
 
 import (
@@ -44,6 +45,8 @@ type Server struct {
 	Sockets *sockets.Set
 	// Resolvers is the file that lists the host's resolvers; "": /etc/resolv.conf.
 	Resolvers string
+
+	exchangeInside func(ctx context.Context, q *dns.Msg, namespace string) *dns.Msg // nil: exchangeInside
 
 	mu        sync.Mutex
 	ctx       context.Context // of Run; nil before
@@ -230,9 +233,20 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg, from, gateway string) *
 	for {
 		s.mu.Lock()
 		zones, held, news := s.zonesOf(from, gateway)
-		stack, resolvers := s.clients[from].GetStack(), cmp.Or(s.own[resolversOf(s.clients[from])], &s.upstream)
+		client, resolvers := s.clients[from], cmp.Or(s.own[resolversOf(s.clients[from])], &s.upstream)
 		s.mu.Unlock()
-		found := lookup(zones, stack, name)
+		found := lookup(zones, client, name)
+		if found == nil && client.GetAsksDocker() {
+			if client.Namespace == "" { // the task has only just started
+				if awaitNews(ctx, news, hold) {
+					continue
+				}
+				return failure(q, dns.RcodeServerFailure)
+			}
+			if a := s.askDocker(ctx, q, client.Namespace, zones); a != nil {
+				return a
+			}
+		}
 		if found == nil {
 			if len(zones) == 0 { // the client is on none of this node's networks
 				return failure(q, dns.RcodeRefused)
@@ -242,17 +256,23 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg, from, gateway string) *
 			}
 			return resolvers.ask(ctx, q, s.Resolvers)
 		}
-		if held && found.virtual {
-			select {
-			case <-news:
-				continue
-			case <-hold.C:
-			case <-ctx.Done():
-			}
+		if held && found.virtual && awaitNews(ctx, news, hold) {
+			continue
 		}
 		found.preferSelf(zones, from)
 		return found.reply(q)
 	}
+}
+
+// awaitNews reports whether the names change before the time for which an answer is held is over.
+func awaitNews(ctx context.Context, news <-chan struct{}, hold *time.Timer) bool {
+	select {
+	case <-news:
+		return true
+	case <-hold.C:
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // zonesOf returns the zones of the networks that a client is on, that of the gateway first.

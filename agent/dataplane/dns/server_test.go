@@ -61,7 +61,7 @@ func TestLookup(t *testing.T) {
 		"web.other": "none", "eb": "none", "www.web": "none", "example.org": "none", "": "none",
 	} {
 		got := "none"
-		if f := lookup(indexed(), "s", name); f != nil {
+		if f := lookup(indexed(), &api.NameClient{Stack: "s"}, name); f != nil {
 			got = strings.Join(f.addresses, " ")
 		}
 		if got != want {
@@ -78,7 +78,7 @@ func TestAliasesComeLast(t *testing.T) {
 		newZone(&api.Zone{Services: []*api.NamedService{aliased}}),
 		newZone(&api.Zone{Services: []*api.NamedService{named}}),
 	}
-	if f := lookup(all, "s", "db"); f.addresses[0] != "2" {
+	if f := lookup(all, &api.NameClient{Stack: "s"}, "db"); f.addresses[0] != "2" {
 		t.Errorf("db is %v, the service with that alias", f.addresses)
 	}
 }
@@ -98,7 +98,7 @@ func TestLookupOnASharedNetwork(t *testing.T) {
 	} {
 		stack, name, _ := strings.Cut(ask, " ")
 		got := "none"
-		if f := lookup(shared, stack, name); f != nil {
+		if f := lookup(shared, &api.NameClient{Stack: stack}, name); f != nil {
 			got = strings.Join(f.addresses, " ")
 		}
 		if got != want {
@@ -114,7 +114,7 @@ func TestSharedAlias(t *testing.T) {
 		{Name: "green", Stack: "shop", Virtual: "3", Aliases: []string{"app"}},
 	}})}
 	for stack, want := range map[string]string{"shop": "2 3", "blog": "1", "other": "1"} {
-		if got := strings.Join(lookup(shared, stack, "app").addresses, " "); got != want {
+		if got := strings.Join(lookup(shared, &api.NameClient{Stack: stack}, "app").addresses, " "); got != want {
 			t.Errorf("app is %q for %s, want %q", got, stack, want)
 		}
 	}
@@ -176,7 +176,7 @@ func TestReply(t *testing.T) {
 	} {
 		name, kind, _ := strings.Cut(ask, " ")
 		q := new(dns.Msg).SetQuestion(name, dns.StringToType[kind])
-		a := lookup(indexed(), "s", strings.TrimSuffix(name, ".")).reply(q)
+		a := lookup(indexed(), &api.NameClient{Stack: "s"}, strings.TrimSuffix(name, ".")).reply(q)
 		var got []string
 		for _, rr := range a.Answer {
 			record := strings.TrimPrefix(rr.String(), rr.Header().String())

@@ -17,11 +17,17 @@ func (t *table) names(node string, local map[string]Local, settled map[string]bo
 	for _, e := range t.byNode[node] {
 		networks := slices.Sorted(maps.Keys(e.Addresses))
 		stack, _, _ := strings.Cut(e.ServiceId, "/")
+		service, _, _ := strings.Cut(e.ServiceId, "+") // a console resolves what its service does
+		s, namespace := t.services[service], ""
+		if e.AsksDocker {
+			namespace = local[e.TaskId].Namespace
+		}
 		for _, n := range networks {
 			wanted[n] = t.networks[n] != nil
 			all.Clients = append(all.Clients, &api.NameClient{
 				Address: e.Addresses[n], Networks: networks, Held: !settled[e.TaskId],
-				Stack: stack, Resolvers: e.Resolvers,
+				Stack: stack, Resolvers: e.Resolvers, AsksDocker: e.AsksDocker, Namespace: namespace,
+				Compose: s.GetComposeProject() != "", NetworkNames: s.GetNetworkNames(),
 			})
 		}
 	}
@@ -40,6 +46,7 @@ func (t *table) names(node string, local map[string]Local, settled map[string]bo
 			stack, name, _ := strings.Cut(sid, "/")
 			named := &api.NamedService{
 				Name: name, Stack: stack, Virtual: s.Addresses[id], Ports: s.Ports, Aliases: s.Aliases,
+				ComposeProject: s.ComposeProject, NamedSince: s.NamedSince[id],
 			}
 			for _, e := range t.byService[sid] {
 				if a := e.Addresses[id]; a != "" {

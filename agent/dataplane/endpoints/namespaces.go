@@ -37,15 +37,18 @@ func (t *table) namespaces(node string, local map[string]Local, ports *insides) 
 // virtuals returns the virtual addresses of services by network.
 func (t *table) virtuals(node string, local map[string]Local, ports *insides) map[string][]*api.Virtual {
 	targets := map[string]map[string][]string{} // network, service, addresses
-	for _, e := range t.endpoints {
-		if !t.ready(e, node, local) {
-			continue
-		}
-		for network, address := range e.Addresses {
-			if targets[network] == nil {
-				targets[network] = map[string][]string{}
+	for id, endpoints := range t.byService {
+		servesUnready := t.servesUnready(id, node, local)
+		for _, e := range endpoints {
+			if !t.ready(e, node, local) && !(servesUnready && isRunning(e)) {
+				continue
 			}
-			targets[network][e.ServiceId] = append(targets[network][e.ServiceId], address)
+			for network, address := range e.Addresses {
+				if targets[network] == nil {
+					targets[network] = map[string][]string{}
+				}
+				targets[network][id] = append(targets[network][id], address)
+			}
 		}
 	}
 	all := map[string][]*api.Virtual{}

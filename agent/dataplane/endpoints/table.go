@@ -116,7 +116,7 @@ func (t *table) routes(node string, local map[string]Local) []*api.Route {
 				Service: id, HostIp: p.HostIp, Port: p.Publish, Protocol: p.Protocol, ProxyProtocol: p.ProxyProtocol,
 				Steered: s.Steered, NewPercent: s.NewPercent,
 				MirrorPercent: s.MirrorPercent, MirrorMethods: s.MirrorMethods,
-				Targets: t.targets(byService[id], p, node, local),
+				Targets: t.publishedTargets(id, byService[id], p, node, local),
 			}
 			if p.Protocol != api.ProtocolUDP {
 				r.Autoscaled = autoscaled(s)
@@ -159,6 +159,9 @@ func (t *table) targets(
 	endpoints []*api.Endpoint, p *api.PortSpec, node string, local map[string]Local,
 ) (all []*api.Target) {
 	for _, e := range endpoints {
+		if !t.ready(e, node, local) {
+			continue
+		}
 		if target := t.target(e, p, node, local); target != nil {
 			all = append(all, target)
 		}
@@ -166,7 +169,7 @@ func (t *table) targets(
 	return all
 }
 
-// target returns the target of a port at an endpoint, or nil if that takes no new connections.
+// target returns the target of a port at an endpoint, or nil if its address isn't known.
 func (t *table) target(e *api.Endpoint, p *api.PortSpec, node string, local map[string]Local) *api.Target {
 	service := t.services[e.ServiceId]
 	target := &api.Target{
@@ -174,16 +177,10 @@ func (t *table) target(e *api.Endpoint, p *api.PortSpec, node string, local map[
 		Fresh:   service.GetSteered() && e.Version == service.GetNewVersion(),
 		Suspect: t.nodes[e.NodeId].GetSuspect(),
 	}
-	switch {
-	case e.Draining, e.Starting:
-		return nil
-	case e.NodeId == node:
-		target.Address = t.address(e, p.Target, local)
-		if l, known := local[e.TaskId]; known && !l.Ready || target.Address == "" {
-			return nil
-		}
-	default:
+	if e.NodeId != node {
 		target.Node = e.NodeId
+	} else if target.Address = t.address(e, p.Target, local); target.Address == "" {
+		return nil
 	}
 	return target
 }

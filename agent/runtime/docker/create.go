@@ -275,6 +275,9 @@ func (r *Runtime) endpoint(t *task.Task, n attached) *network.EndpointSettings {
 	if n.name != "bridge" && r.cfg.Plane == nil && !t.Console { // Docker's default network knows no aliases
 		e.Aliases = append([]string{t.Service, t.Service + "." + t.Stack}, t.Aliases...)
 	}
+	if n.name != "bridge" && (n.Spec.GetExternal() || r.cfg.Plane == nil) && !t.Console {
+		e.Aliases = append(e.Aliases, t.Spec.DockerAliases...)
+	}
 	if ip := net.ParseIP(n.Address).To4(); ip != nil {
 		e.IPAMConfig = &network.EndpointIPAMConfig{IPv4Address: n.Address}
 		if r.hardware() {

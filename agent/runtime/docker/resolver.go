@@ -17,14 +17,16 @@ const resolvConf = "/etc/resolv.conf"
 // which listens on the host's address in t's first network. Docker's resolver is not
 // used, as it answers its own names first and forwards nothing on internal networks.
 // Without that server, or if the task declares its own resolv.conf, t is returned
-// unchanged.
+// unchanged. So is a task whose first network is Docker's, unless it has aliases there:
+// then the server asks Docker's resolver in turn.
 func (r *Runtime) withResolver(t *task.Task) *task.Task {
-	if r.cfg.Plane == nil || len(t.Networks) == 0 || t.Networks[0].Address == "" {
+	i := slices.IndexFunc(t.Networks, func(n *api.TaskNetwork) bool { return n.Address != "" })
+	if r.cfg.Plane == nil || i < 0 || i > 0 && len(t.Spec.DockerAliases) == 0 {
 		return t
 	}
 	file := func(f *api.TaskFile) bool { return taskfiles.Path(f) == resolvConf }
 	mount := func(m *api.Mount) bool { return m.Target == resolvConf }
-	gateway := api.Gateway(t.Networks[0].Subnet)
+	gateway := api.Gateway(t.Networks[i].Subnet)
 	if gateway == "" || slices.ContainsFunc(t.Files, file) || slices.ContainsFunc(t.Spec.Mounts, mount) {
 		return t
 	}

@@ -32,6 +32,9 @@ type Builder struct {
 	// Admit refuses a valid spec that the caller in ctx may not deploy, before any node or secret is involved. It
 	// returns the holder that the caller is confined to, if any. nil: all are admitted.
 	Admit func(ctx context.Context, v state.View, next *api.StackSpec) (holder string, err error)
+	// MayFindNetwork reports whether the caller in ctx may join another stack's network by its name under Compose. nil:
+	// all may.
+	MayFindNetwork func(ctx context.Context, v state.View, n *api.Network) bool
 }
 
 // Nodes sends queries to nodes.

@@ -192,7 +192,7 @@ func networksJoin(v state.View, stack *api.StackSpec) error {
 		if !spec.Elsewhere(n.Name) {
 			continue
 		}
-		if why := v.JoinProblem(n.Name); why != "" {
+		if why := v.JoinProblem(n); why != "" {
 			problems = append(problems, spec.Problem{Origin: n.Origin, Text: fmt.Sprintf(
 				"network %q can't be joined: %s", n.Name, why)})
 		}

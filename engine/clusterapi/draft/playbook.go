@@ -71,6 +71,9 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	if req.Keep {
 		d.Release.CausePhrase = phrase.RunKeep
 	}
+	if err := b.resolveComposeNetworks(ctx, d); err != nil {
+		return nil, err
+	}
 	if _, err := b.complete(ctx, d); err != nil {
 		return nil, err
 	}

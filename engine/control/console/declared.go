@@ -34,7 +34,8 @@ func Declared(v state.View, svc *api.Service, release uint64) (*api.ServiceSpec,
 }
 
 // checkAvailable returns an error if a task needs an image, a secret or a network that it can no longer have.
-func checkAvailable(v state.View, stack string, task *api.TaskSpec) error {
+func checkAvailable(v state.View, stack string, s *api.ServiceSpec) error {
+	task := s.Task
 	if v.LacksImage(stack, task) {
 		return fmt.Errorf("its image was pruned: `orch image ls %s` shows which releases still have theirs", stack)
 	}
@@ -48,7 +49,7 @@ func checkAvailable(v state.View, stack string, task *api.TaskSpec) error {
 		if !spec.Elsewhere(name) {
 			continue
 		}
-		if why := v.JoinProblem(name); why != "" {
+		if why := v.JoinProblem(&api.NetworkSpec{Name: name, ComposeName: s.NetworkNames[name]}); why != "" {
 			return fmt.Errorf("network %q can't be joined: %s", name, why)
 		}
 	}

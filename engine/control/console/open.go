@@ -22,7 +22,7 @@ const since = 12
 // Open returns the command that starts a console with a specification of a service, without its number and operator.
 // The notes say what the console lacks.
 func Open(v state.View, svc *api.Service, s *api.ServiceSpec) (c *api.StartConsole, notes []string, err error) {
-	if err := checkAvailable(v, svc.Stack, s.Task); err != nil {
+	if err := checkAvailable(v, svc.Stack, s); err != nil {
 		return nil, nil, err
 	}
 	task, notes := taskOf(s.Task)

@@ -1,0 +1,33 @@
+package endpoints
+
+import (
+	"slices"
+
+	"orch/engine/api"
+)
+
+// servesUnready reports whether the name and the published ports of a service lead to its running tasks, because it has
+// serve_unready and no task is ready. Requests for a service with autoscale are held until one is.
+func (t *table) servesUnready(service, node string, local map[string]Local) bool {
+	s := t.services[service]
+	return s.GetServeUnready() && !s.Autoscaled &&
+		!slices.ContainsFunc(t.byService[service], func(e *api.Endpoint) bool { return t.ready(e, node, local) })
+}
+
+// isRunning reports whether a task of a service with serve_unready runs and isn't being stopped.
+func isRunning(e *api.Endpoint) bool { return e.Unready || !e.Starting && !e.Draining }
+
+// publishedTargets is like targets, for a published port.
+func (t *table) publishedTargets(
+	service string, endpoints []*api.Endpoint, p *api.PortSpec, node string, local map[string]Local,
+) (all []*api.Target) {
+	if !t.servesUnready(service, node, local) {
+		return t.targets(endpoints, p, node, local)
+	}
+	for _, e := range endpoints {
+		if target := t.target(e, p, node, local); target != nil && isRunning(e) {
+			all = append(all, target)
+		}
+	}
+	return all
+}

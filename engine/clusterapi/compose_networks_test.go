@@ -1,0 +1,98 @@
+package clusterapi_test
+
+import (
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+)
+
+// project returns the stack of a Compose file with one service on one network.
+func project(name, service string, n *api.NetworkSpec, aliases ...string) *api.StackSpec {
+	svc := container(service, n.Name)
+	svc.ComposeProject, svc.Aliases = name, aliases
+	return &api.StackSpec{Name: name, Services: []*api.ServiceSpec{svc}, Networks: []*api.NetworkSpec{n}}
+}
+
+func externalNetwork(name string) *api.NetworkSpec {
+	return &api.NetworkSpec{Name: name, External: true}
+}
+
+// withDockerNetworks lets all nodes report networks.
+func (d confinedDesk) withDockerNetworks(names ...string) {
+	for _, n := range d.View().Nodes() {
+		n = proto.CloneOf(n)
+		for _, r := range n.Facts.Runtimes {
+			r.Networks = append([]string{"bridge"}, names...)
+		}
+		d.commit(&api.Command{Kind: &api.Command_PutNode{PutNode: n}})
+	}
+}
+
+func (d confinedDesk) declared(stack string) *api.ServiceSpec {
+	return d.View().Release(stack, d.View().Stack(stack).Release).Spec.Services[0]
+}
+
+func TestAProjectJoinsTheNetworkOfAnother(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.withDockerNetworks()
+	site := func() *api.StackSpec { return project("site", "app", externalNetwork("edge")) }
+	require.ErrorContains(t, errorOf(d.run(site(), false)), "deploy the project that creates it first")
+	d.must(project("proxy", "proxy", &api.NetworkSpec{Name: "front", ComposeName: "edge"}))
+	d.must(site())
+	assert.Equal(t, []string{"proxy/front"}, d.declared("site").Task.Networks)
+	assert.Positive(t, d.View().Service("site/app").NamedSince["proxy/front"])
+
+	d.withDockerNetworks("edge")
+	d.must(site())
+	assert.EqualValues(t, 1, d.View().Stack("site").Release, "it stays on the network that it has joined")
+	assert.ErrorContains(t, errorOf(d.run(stackOf("playbook", container("web", "proxy/front")), false)),
+		"doesn't share it")
+	assert.ErrorContains(t, errorOf(d.run(project("proxy", "proxy", &api.NetworkSpec{Name: "front"}), false)),
+		"is used by site/app")
+	assert.ErrorContains(t, errorOf(d.SetStack(d.Context(),
+		connect.NewRequest(&api.SetStackRequest{Name: "proxy", Action: api.StackRemove}))), "is used by site/app")
+
+	d.must(project("db", "db", &api.NetworkSpec{Name: "default"}))
+	d.must(project("tool", "tool", externalNetwork("db_default")))
+	assert.Equal(t, []string{"db/default"}, d.declared("tool").Task.Networks)
+}
+
+func TestAProjectOnANetworkOfDocker(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.withDockerNetworks("shared")
+	d.must(project("other", "web", &api.NetworkSpec{Name: "shared", ComposeName: "shared"}))
+	r, err := d.run(project("left", "my-app", externalNetwork("shared"), "my_app", "front"), false)
+	require.NoError(t, err)
+	assert.Contains(t, strings.Join(r.Warnings, "\n"), `isn't connected to the one that stack "other" creates`)
+	task := api.TaskNames{Slot: "2"}.FillSpec(d.declared("left").Task)
+	assert.Equal(t, []string{"shared", "_shared"}, task.Networks)
+	assert.Subset(t, task.DockerAliases, []string{"my_app", "front", "left-my_app-2", "left_my_app_2", "left_my_app"})
+	assert.True(t, d.View().Network("left/_shared").Spec.Internal)
+}
+
+func TestTeamsAndTheNetworksOfProjects(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.withDockerNetworks()
+	d.allow(&api.Allowance{})
+	require.NoError(t, d.deploy(project("s1", "web", &api.NetworkSpec{Name: "n", ComposeName: "lure"}, "a.example.com")))
+	require.NoError(t, d.deploy(project("s2", "web", externalNetwork("lure"))), "a team's own stacks")
+	assert.ErrorContains(t, errorOf(d.run(project("admin", "web", externalNetwork("lure")), false)), "same team's")
+
+	d.must(project("infra", "db", &api.NetworkSpec{Name: "default"}))
+	d.must(project("open", "db", &api.NetworkSpec{Name: "default", Shared: true}))
+	assert.ErrorContains(t, d.deploy(project("s3", "web", externalNetwork("open_default"))), "network:open/default")
+	d.allow(&api.Allowance{Grants: []string{"network:infra/*", "network:open/*"}})
+	assert.ErrorContains(t, d.deploy(project("s3", "web", externalNetwork("infra_default"))), "same team's")
+	assert.NoError(t, d.deploy(project("s3", "web", externalNetwork("open_default"))))
+
+	d.must(project("s4", "web", &api.NetworkSpec{Name: "default"}))
+	d.must(project("admin", "web", externalNetwork("s4_default")))
+	assert.ErrorContains(t, d.deploy(project("s4", "web", &api.NetworkSpec{Name: "default"}, "a.example.com")),
+		"alias:a.example.com")
+}

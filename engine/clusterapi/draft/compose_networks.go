@@ -1,0 +1,228 @@
+package draft
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/internal/prose"
+)
+
+// Under Compose, an external network is whichever has that name: one that somebody has created in Docker, or that of
+// another project. Only the cluster knows which, so it decides that here for services with compose_project. The release
+// has the result, so that grants, plans and rollbacks need no second case.
+
+// composeNetworks resolves the external networks of one stack.
+type composeNetworks struct {
+	view     state.View
+	stack    *api.StackSpec
+	deployed *api.StackSpec
+	mayFind  func(*api.Network) bool
+	warnings []string
+}
+
+// resolveComposeNetworks connects the services with compose_project in a draft to the networks that they mean, and
+// gives them their names there.
+func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
+	c := &composeNetworks{stack: d.Release.Spec}
+	var externals []*api.NetworkSpec
+	for _, n := range c.stack.Networks {
+		if isDockerNetwork(n) && len(c.servicesOn(n.Name)) > 0 {
+			externals = append(externals, n)
+		}
+	}
+	if len(externals) > 0 {
+		b.awaitFirstReport(ctx)
+	}
+	c.view = b.View()
+	c.mayFind = func(n *api.Network) bool { return b.MayFindNetwork == nil || b.MayFindNetwork(ctx, c.view, n) }
+	if st := c.view.Stack(c.stack.Name); st != nil && !st.Removed {
+		c.deployed = Effective(c.view, st)
+	}
+	c.nameOwnNetworks()
+	var problems []error
+	for _, n := range externals {
+		if why := c.resolve(n); why != "" {
+			problems = append(problems, spec.Problem{Origin: n.Origin, Text: why})
+		}
+	}
+	if len(problems) > 0 {
+		return refusal(Blocked, errors.Join(problems...))
+	}
+	d.Warnings = append(d.Warnings, c.warnings...)
+	return nil
+}
+
+// isDockerNetwork reports whether a network is declared as one of Docker on which containers have names.
+func isDockerNetwork(n *api.NetworkSpec) bool {
+	return n.External && spec.HasDockerNames(n.Name)
+}
+
+// servicesOn returns the services with compose_project that are on a network.
+func (c *composeNetworks) servicesOn(network string) (all []*api.ServiceSpec) {
+	for _, svc := range c.stack.Services {
+		if svc.ComposeProject != "" && slices.Contains(svc.Task.GetNetworks(), network) {
+			all = append(all, svc)
+		}
+	}
+	return all
+}
+
+func (c *composeNetworks) warn(n *api.NetworkSpec, format string, args ...any) {
+	c.warnings = append(c.warnings,
+		spec.Problem{Origin: n.Origin, Text: "warning: " + fmt.Sprintf(format, args...)}.Error())
+}
+
+// nameOwnNetworks gives the networks that the stack creates their names under Compose.
+func (c *composeNetworks) nameOwnNetworks() {
+	for _, n := range c.stack.Networks {
+		services := c.servicesOn(n.Name)
+		if n.External || len(services) == 0 {
+			continue
+		}
+		if n.ComposeName == "" {
+			n.ComposeName = services[0].ComposeProject + "_" + n.Name
+		} else if others := c.named(n.ComposeName); len(others) > 0 {
+			c.warn(n, "stack %q also creates a network named %q, and the two aren't connected: to share one, set "+
+				"external: true in one of the projects", others[0].Stack, n.ComposeName)
+		} else if nodes := c.nodesWith(n.ComposeName); len(nodes) > 0 {
+			c.warn(n, "Docker on %s also has a network named %q, and the two aren't connected: set external: true "+
+				"to use Docker's, or remove it with `docker network rm %s`",
+				prose.First(maxNamed, nodes), n.ComposeName, n.ComposeName)
+		}
+		for _, svc := range services {
+			nameNetwork(svc, n.Name, n.ComposeName)
+		}
+	}
+}
+
+func nameNetwork(svc *api.ServiceSpec, inStack, underCompose string) {
+	if svc.NetworkNames == nil {
+		svc.NetworkNames = map[string]string{}
+	}
+	svc.NetworkNames[inStack] = underCompose
+}
+
+// named returns the networks of other stacks that have a name under Compose, oldest first.
+func (c *composeNetworks) named(name string) (all []*api.Network) {
+	for _, n := range c.view.Networks() {
+		if n.Spec.ComposeName == name && n.Stack != c.stack.Name && !c.view.Stack(n.Stack).GetRemoved() {
+			all = append(all, n)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *api.Network) int { return a.CreatedAt.AsTime().Compare(b.CreatedAt.AsTime()) })
+	return all
+}
+
+// nodesWith returns the names of the nodes whose Docker is known to have a network.
+func (c *composeNetworks) nodesWith(name string) (names []string) {
+	for _, node := range c.view.Nodes() {
+		if spec.ListsNetwork(node, name) {
+			names = append(names, node.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// resolve decides which network an external one is. It returns why there is none, or "". A stack stays on the network
+// that it has joined, and Docker's network comes before another stack's, so that no stack can draw others away.
+func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
+	others := c.named(n.Name)
+	for _, other := range others {
+		if spec.Find(c.deployed.GetNetworks(), other.Id).GetComposeName() == n.Name {
+			c.join(n, other)
+			return ""
+		}
+	}
+	if nodes := c.nodesWith(n.Name); len(nodes) > 0 {
+		if len(others) > 0 {
+			c.warn(n, "network %q is Docker's network on %s, which isn't connected to the one that stack %q creates: "+
+				"to join that one, run `docker network rm %s` there, and deploy again",
+				n.Name, prose.First(maxNamed, nodes), others[0].Stack, n.Name)
+		}
+		c.useDockers(n)
+		return ""
+	}
+	for _, other := range others {
+		if c.view.Stack(other.Stack).GetExpiresAt() != nil {
+			problem = fmt.Sprintf("network %q belongs to stack %q, which has a ttl, so other stacks can't join it: "+
+				"create the network in a stack without a ttl", n.Name, other.Stack)
+		} else if !c.mayFind(other) {
+			problem = fmt.Sprintf("network %q belongs to stack %q, which isn't the same team's: set attachable: true "+
+				"on the network there, and name: %s here", n.Name, other.Stack, other.Id)
+		} else {
+			c.join(n, other)
+			return ""
+		}
+	}
+	mayHaveIt := func(node *api.Node) bool {
+		return slices.ContainsFunc(node.GetFacts().GetRuntimes(), usableDocker) && spec.HasNetwork(node, n.Name)
+	}
+	lacksIt := func(node *api.Node) bool { return !spec.HasNetwork(node, n.Name) }
+	nodes := c.view.Nodes()
+	if problem == "" && (slices.ContainsFunc(nodes, mayHaveIt) || !slices.ContainsFunc(nodes, lacksIt)) {
+		c.useDockers(n) // the nodes don't report their networks
+		return ""
+	}
+	return cmp.Or(problem, fmt.Sprintf("network %q is external, and no stack or node has it: deploy the project that "+
+		"creates it first, or run `docker network create %s` on the nodes, which notice it within 10s. If an earlier "+
+		"version of orch deployed that project, set attachable: true on its network, and deploy it again",
+		n.Name, n.Name))
+}
+
+// join puts services on the network of another stack instead of n.
+func (c *composeNetworks) join(n *api.NetworkSpec, other *api.Network) {
+	for _, svc := range c.servicesOn(n.Name) {
+		networks := slices.Clone(svc.Task.Networks)
+		networks = slices.DeleteFunc(networks, func(name string) bool { return name == other.Id })
+		networks[slices.Index(networks, n.Name)] = other.Id
+		svc.Task.Networks = networks
+		nameNetwork(svc, other.Id, n.Name)
+	}
+	isUsed := slices.ContainsFunc(c.stack.Services, func(svc *api.ServiceSpec) bool {
+		return slices.Contains(svc.Task.GetNetworks(), n.Name)
+	})
+	isReplaced := func(o *api.NetworkSpec) bool { return o == n && !isUsed || o.Name == other.Id }
+	c.stack.Networks = append(slices.DeleteFunc(c.stack.Networks, isReplaced),
+		&api.NetworkSpec{Name: other.Id, External: true, ComposeName: n.Name, Origin: n.Origin})
+}
+
+// useDockers gives services their names on a network of Docker. That network ends at each node, so they also get one
+// of the stack's own beside it, on which they reach each other and the cluster's DNS. It is internal and comes last, so
+// that Docker's network still decides how they reach anything else. No playbook can declare its name.
+func (c *composeNetworks) useDockers(n *api.NetworkSpec) {
+	beside := &api.NetworkSpec{Name: "_" + n.Name, Encrypted: true, Internal: true, Origin: n.Origin}
+	c.stack.Networks = append(c.stack.Networks, beside)
+	for _, svc := range c.servicesOn(n.Name) {
+		svc.Task.Networks = append(slices.Clip(svc.Task.Networks), beside.Name)
+		svc.Task.DockerAliases = dockerAliases(svc)
+		nameNetwork(svc, beside.Name, n.Name)
+	}
+	if len(c.view.Nodes()) > 1 {
+		c.warn(n, "network %q is Docker's, so it ends at each node: the services of this stack reach each other on "+
+			"any node, but other stacks and containers only on the same one. To connect stacks across nodes, remove "+
+			"it from Docker, and let one project create it with name: %s instead of external: true", n.Name, n.Name)
+	}
+}
+
+// dockerAliases returns the names that the containers of a service have under Compose.
+func dockerAliases(svc *api.ServiceSpec) []string {
+	names := append([]string{svc.Name}, svc.Aliases...)
+	all, slot := slices.Clone(names), api.TaskPlaceholder("slot")
+	for _, name := range names {
+		// Of the aliases, only a name that orch had to change is the service's name in the project.
+		if strings.NewReplacer("_", "-", ".", "-").Replace(name) == svc.Name {
+			dashed, scored := svc.ComposeProject+"-"+name, svc.ComposeProject+"_"+name
+			all = append(all, dashed+"-"+slot, scored+"_"+slot, scored)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
