@@ -251,11 +251,18 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 			soon(at)
 		} else {
 			failed[id] = "wasn't ready in time" + because(t)
+			if s.r.To.GetComposeProject() != "" && state.IsUnready(t) {
+				failed[id] += UnlikeCompose
+			}
 			delete(waiting, id)
 		}
 	}
 	return failed, waiting
 }
+
+// UnlikeCompose follows the reason why a task from a Compose file runs, but doesn't become ready.
+const UnlikeCompose = " (unlike Compose, orch needs the health check to pass before it completes a release or serves " +
+	"a route: fix the check, or set healthcheck: {disable: true})"
 
 func (s *step) failedOp(op *api.Op, failed map[string]string) {
 	s.end(op, len(failed) <= int(op.MaxFailed))

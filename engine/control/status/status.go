@@ -66,6 +66,7 @@ func acts(r *api.Release, service string, ro *api.Rollout) bool {
 // Service returns the status of a service.
 func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	s := summarize(v, svc, now)
+	s.explainUnhealthy()
 	s.Conflicts = conflicts(v, svc)
 	if !s.unpublished {
 		s.Warning = cmp.Or(

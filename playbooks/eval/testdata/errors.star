@@ -2,6 +2,7 @@
 # `### pattern`; eval_test.go checks that there are no others.
 net = network("net", encryptd = False)  ### has no parameter "encryptd".*did you mean "encrypted"
 network("sub", subnet = "10.0.0.1/24")  ### CIDR
+network("edge", external = True, compose_name = "x")  ### up to the stack that declares
 a = service(
     "Web",  ### use 1 to 63 of a-z
     image = "web:1",
