@@ -34,8 +34,8 @@ func (im *importer) networks(s *service, at []string, v any) {
 func (im *importer) defaultNetwork(s *service) {
 	path := []string{"networks", "default"}
 	definition, _ := im.defined(path).(map[string]any)
-	for _, key := range []string{"external", "internal", "attachable", "ipam", "labels"} {
-		if !unset(definition[key]) {
+	for _, key := range []string{"external", "internal", "attachable", "ipam", "labels", "name"} {
+		if !unset(definition[key]) && (key != "name" || im.composeName(path) != nil) {
 			s.lists["networks"] = append(s.lists["networks"], part{value: im.network("default"), at: im.place(path)})
 			return
 		}
@@ -44,17 +44,20 @@ func (im *importer) defaultNetwork(s *service) {
 		im.objects[key] = &object{}
 		for range im.each(path, definition) { // it makes notes of what has no counterpart
 		}
-		im.ownName(path)
 	}
 }
 
-// ownName makes a note if the project gives one of its networks a name in Docker, by which others can join it.
-func (im *importer) ownName(root []string) {
+// composeName returns the name by which other projects join one of the project's networks, or nil if it has none.
+func (im *importer) composeName(root []string) node {
 	definition, _ := im.defined(root).(map[string]any)
-	if name, _ := im.vars.resolve(scalar(definition["name"])); name != "" {
-		im.note(below(root, "name"), "other projects can't join the network as %s: set attachable: true, and use the "+
-			"name %s/%s there", name, im.stack(), objectName(root[1]))
+	name, at := scalar(definition["name"]), below(root, "name")
+	switch plain, known := im.vars.resolve(name); {
+	case !known:
+		im.note(at, "%s has no value, so other projects can't join the network by this name", im.vars.source(name))
+	case plain != "" && !im.defersStack(at, "other projects can't join the network by this name"):
+		return name
 	}
+	return nil
 }
 
 func (im *importer) networkMode(s *service, at []string, name string) {
@@ -88,7 +91,6 @@ func (im *importer) network(name string) node {
 	external, as := im.external(definition, name)
 	if !external {
 		as = text(objectName(name))
-		im.ownName(root)
 	}
 	o := &object{at: im.place(root)}
 	im.objects["network "+name] = o
@@ -111,6 +113,9 @@ func (im *importer) network(name string) node {
 		case "ipam":
 			im.subnet(c, here, v)
 		case "name":
+			if !external {
+				c.with("compose_name", im.composeName(root))
+			}
 		default:
 			im.forgotten(here, v)
 		}

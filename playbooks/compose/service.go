@@ -33,7 +33,8 @@ var order = strings.Fields(`image pull entrypoint command user workdir hostname 
 	parallelism retries ports routes aliases env networks mounts keep_image_volumes secrets configs health
 	depends_on restart resources constraints spread max_per_node update rollback sidecars
 	stop_signal stop_grace labels init stdin tty read_only privileged cap_add cap_drop devices
-	gpus sysctls ulimits security_opt shm_size log extra_hosts dns dns_search group_add pid ipc`)
+	gpus sysctls ulimits security_opt shm_size log extra_hosts dns dns_search group_add pid ipc
+	serve_unready compose_project`)
 
 // declareServices creates the services, so that others can refer to them.
 func (im *importer) declareServices() {
@@ -169,6 +170,7 @@ func (im *importer) service(s *service) {
 	if unset(s.node["networks"]) && unset(s.node["network_mode"]) {
 		im.defaultNetwork(s)
 	}
+	im.composeNames(s)
 	im.environment(s)
 	s.arrived(im.place(below(s.path, "environment")))
 	im.labels(s)

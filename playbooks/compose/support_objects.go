@@ -55,7 +55,7 @@ var objectRows = []Row{
 	{"networks.*.driver_opts", Ignored, "orch chooses the driver"},
 	{"networks.*.enable_ipv4", Ignored, "networks have IPv4"},
 	{"networks.*.enable_ipv6", Ignored, "networks have IPv4"},
-	{"networks.*.external", Same, "network(external = True): a network of Docker, or STACK/NETWORK"},
+	{"networks.*.external", Same, "network(external = True): a network of Docker or of another project"},
 	{"networks.*.external.name", Mapped, "the network's name"},
 	{"networks.*.internal", Same, "network(internal = True)"},
 	{"networks.*.ipam", Mapped, "network(subnet = ...)"},
@@ -67,7 +67,7 @@ var objectRows = []Row{
 	{"networks.*.ipam.driver", Ignored, "orch chooses the addresses"},
 	{"networks.*.ipam.options", Ignored, "orch chooses the addresses"},
 	{"networks.*.labels", Same, "labels"},
-	{"networks.*.name", Mapped, "the name of an external network; others are named STACK/NETWORK"},
+	{"networks.*.name", Mapped, "the name of an external network, or network(compose_name = ...)"},
 
 	{"volumes", Same, "volume()"},
 	{"volumes.*.driver", Same, "volume(driver = ...)"},

@@ -1,0 +1,57 @@
+package compose
+
+import (
+	"slices"
+
+	"orch/engine/spec"
+)
+
+// composeNames gives a service the names that it has under Compose, and lets them lead to its tasks whether or not they
+// are healthy.
+func (im *importer) composeNames(s *service) {
+	if s.host != "" {
+		return // a sidecar is reached by the names of its service
+	}
+	at, isExternal := im.externalNetworkOf(s)
+	isDeferred := isExternal && im.defersTask(s, at, "no names of containers resolve on this external network")
+	if im.defersStack(s.path, "") {
+		return
+	}
+	if mode := scalar(s.node["network_mode"]); !isDeferred && mode != "host" && mode != "none" {
+		s.args["compose_project"] = text(im.composeProject())
+	}
+	if check, _ := s.args["health"].(*call); !s.job && (check == nil || check.fn != "health.none") {
+		s.args["serve_unready"] = word("True")
+	}
+}
+
+// composeProject returns the name with which Compose starts the names of the project's containers and networks.
+func (im *importer) composeProject() string {
+	if name := im.project.Name; spec.IsComposeProject(name) && StackName(name) == im.stack() {
+		return name
+	}
+	return im.stack()
+}
+
+// externalNetworkOf returns the path of the first external network of a service that the engine has to look up.
+func (im *importer) externalNetworkOf(s *service) (at []string, found bool) {
+	var names []string
+	if all, ok := s.node["networks"].(map[string]any); ok {
+		names = im.sorted(below(s.path, "networks"), all)
+	} else {
+		for _, x := range listOf(s.node["networks"]) {
+			names = append(names, im.current(scalar(x)))
+		}
+	}
+	if len(names) == 0 && unset(s.node["network_mode"]) {
+		names = []string{"default"}
+	}
+	i := slices.IndexFunc(names, func(name string) bool {
+		isExternal, as := im.external(im.defined([]string{"networks", name}), name)
+		return isExternal && spec.HasDockerNames(im.current(as))
+	})
+	if i < 0 {
+		return nil, false
+	}
+	return []string{"networks", names[i]}, true
+}
