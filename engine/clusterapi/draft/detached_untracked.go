@@ -68,9 +68,9 @@ func (c *mountCheck) describeCovered(svc *api.ServiceSpec, m *api.Mount, t *api.
 		"put it back after you deploy.", shellwords.Quote(t.SlotId+":"+target))
 	if m.FromImage {
 		key := strings.TrimPrefix(t.SlotId, t.ServiceId+".")
-		advice = fmt.Sprintf("Later updates will keep it. To keep it this time, dump it with the database's own tools, "+
-			"or run `orch cp -a %s - >data.tar` while nothing writes to it, and `orch volume import %s data.tar` after "+
-			"you deploy.", shellwords.Quote(t.SlotId+":"+target+"/."),
+		advice = fmt.Sprintf("Later updates will keep it. To keep it this time, dump it with the database's own "+
+			"tools, or run `orch cp -a %s - >data.tar` while nothing writes to it, and "+
+			"`orch volume import %s data.tar` after you deploy.", shellwords.Quote(t.SlotId+":"+target+"/."),
 			api.VolumeID(c.next.Name, spec.Data{Name: source}.NameInSlot(key)))
 	}
 	return &api.DetachedData{

@@ -87,8 +87,8 @@ func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, was *api.TaskSpec) {
 		return slices.Contains(spec.KeptPaths(was), p)
 	})
 	if len(added) > 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("note: %s keeps its image's data in %s, so its tasks stay on their "+
-			"nodes, and stop before they are replaced. If that data may be lost, mount a tmpfs there.",
+		d.Warnings = append(d.Warnings, fmt.Sprintf("note: %s keeps its image's data in %s, so its tasks stay on "+
+			"their nodes, and stop before they are replaced. If that data may be lost, mount a tmpfs there.",
 			svc.Name, prose.List(added)))
 	}
 }
