@@ -17,8 +17,8 @@ import (
 // earlierLabel is the label of a stack that lists the services in Target.Earlier.
 const earlierLabel = "compose.earlier"
 
-// FindEarlier sets Earlier, Untouched, Released and Unchanged for a first import. releases are the ones that the cluster
-// keeps for Stack.
+// FindEarlier sets Earlier, Untouched, Released and Unchanged for a first import. releases are the ones that the
+// cluster keeps for Stack.
 func (t *Target) FindEarlier(releases []*api.Release) {
 	t.findReleased()
 	isSuccess := func(r *api.Release) bool { return r.Outcome == api.OutcomeSucceeded }

@@ -61,7 +61,7 @@ func (im *importer) isNone(test any) bool {
 	return len(words) > 0 && plainText(im, scalar(words[0])) == "NONE"
 }
 
-// inDocker is Docker's default for the interval and the timeout of a health check, also for 0 (moby's daemon/health.go).
+// inDocker is the default of a health check's interval and timeout, also for 0 (moby's daemon/health.go).
 const inDocker = 30 * time.Second
 
 // dockerTimes completes the times of a health check with Docker's defaults. The long interval doesn't slow down a

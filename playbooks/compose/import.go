@@ -251,8 +251,8 @@ func (im *importer) each(path []string, v any) func(yield func(string, any) bool
 var usual = map[string][]string{"networks.*.driver": {"bridge", "overlay"}}
 
 // harmlessKeys are ignored keys that make no difference to a running task on Linux, so a note would only hide others.
-var harmlessKeys = strings.Fields(`attach develop consistency cpu_percent credential_spec isolation labels provenance sbom
-	start_interval capabilities`)
+var harmlessKeys = strings.Fields(`attach develop consistency cpu_percent credential_spec isolation labels provenance
+	sbom start_interval capabilities`)
 
 // unset reports whether a key has no effect: it is null, false or empty.
 func unset(v any) bool {

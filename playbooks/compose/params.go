@@ -188,5 +188,6 @@ func UnsetVariables(all []Substituted) (notes []Note) {
 	case 1:
 		return append(notes, Note{Place: first, Text: "the variable " + names[0] + " is not set, so it is empty"})
 	}
-	return append(notes, Note{Place: first, Text: "the variables " + prose.List(names) + " are not set, so they are empty"})
+	text := "the variables " + prose.List(names) + " are not set, so they are empty"
+	return append(notes, Note{Place: first, Text: text})
 }

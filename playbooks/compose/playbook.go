@@ -90,7 +90,8 @@ func (im *importer) playbook() *Playbook {
 
 	out := &Playbook{
 		Name: im.stack(), Text: []byte(p.out.String()), Lines: p.lines, Files: im.files, Secrets: im.neededSecrets(),
-		Notes: sortedNotes(append(im.notes, UnsetVariables(im.vars.unset)...)), Unset: im.unset, Buildable: im.buildable,
+		Notes: sortedNotes(append(im.notes, UnsetVariables(im.vars.unset)...)), Unset: im.unset,
+		Buildable: im.buildable,
 	}
 	for _, p := range im.profiles {
 		out.Profiles = append(out.Profiles, p.name)

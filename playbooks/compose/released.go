@@ -9,11 +9,12 @@ import (
 )
 
 // 0.1.0 gave some keys another meaning than they have under Compose. As in earlier.go, a deployed service keeps that
-// translation for as long as it gives the tasks that are deployed. A service with the corrected one has a label, because
-// the translation of 0.1.0 would hide an edit of such a key.
+// translation for as long as it gives the tasks that are deployed. A service with the corrected one has a label,
+// because the translation of 0.1.0 would hide an edit of such a key. Services from Swarm or from flags don't mean what
+// Compose would, so they always keep it.
 
-// correctedLabel is the label of a service that has the corrected translation.
-const correctedLabel, correctedValue = "orch.compose", "2"
+// correctedLabel is the label of a service that has the corrected translation. With a dot, it would need a grant.
+const correctedLabel, correctedValue = "orch-compose", "2"
 
 // CorrectedSet is the command set since which engines can evaluate the corrected translation.
 const CorrectedSet = 12
@@ -32,7 +33,7 @@ func (t *Target) findReleased() {
 func (im *importer) isReleased(s *service) bool {
 	t := &im.options.Target
 	s = cmp.Or(im.byName[s.host], s)
-	return t.OldEngines || slices.Contains(t.Released, s.as)
+	return im.project.Swarm || t.OldEngines || slices.Contains(t.Released, s.as)
 }
 
 // defersTask reports whether a correction that replaces the tasks of a service has to wait. If so, it notes what that
@@ -47,7 +48,7 @@ func (im *importer) defersTask(s *service, at []string, what string) bool {
 
 // defersStack is like defersTask, for a correction that replaces no task.
 func (im *importer) defersStack(at []string, what string) bool {
-	if t := &im.options.Target; !t.OldEngines && !t.Unchanged {
+	if t := &im.options.Target; !im.project.Swarm && !t.OldEngines && !t.Unchanged {
 		return false
 	}
 	im.noteDeferred(at, what, "the stack's next change")
@@ -57,6 +58,8 @@ func (im *importer) defersStack(at []string, what string) bool {
 func (im *importer) noteDeferred(at []string, what, until string) {
 	switch {
 	case what == "":
+	case im.project.Swarm:
+		im.note(at, "%s", what)
 	case im.options.Target.OldEngines:
 		im.note(at, "%s, because the cluster runs an earlier version of orch: run `orch upgrade` first", what)
 	default:

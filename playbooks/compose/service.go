@@ -162,8 +162,8 @@ func (im *importer) service(s *service) {
 	if !s.job && unset(s.node["restart"]) && unset(s.node["deploy"]) && !im.holdsBackRestart(s) {
 		s.args["restart"] = fn("restart", text("on-failure")) // Compose wouldn't run it again after exit code 0
 	}
-	// Swarm gives each task new volumes. A service that has to wait needs no note: its status warns of such data.
-	if s.host == "" && !im.project.Swarm && !im.defersTask(s, s.path, "") {
+	// A service that has to wait needs no note: its status warns of such data.
+	if s.host == "" && !im.defersTask(s, s.path, "") {
 		s.args["keep_image_volumes"] = word("True")
 	}
 	im.cleared(s)

@@ -11,7 +11,8 @@ func (im *importer) updateOrder(s *service) {
 	}
 	check, _ := s.args["health"].(*call)
 	switch {
-	case s.job, s.host != "", len(s.lists["ports"])+len(s.lists["routes"]) > 0, check != nil && check.fn != "health.none":
+	case s.job, s.host != "", len(s.lists["ports"])+len(s.lists["routes"]) > 0:
+	case check != nil && check.fn != "health.none":
 	case slices.ContainsFunc(update.parts, func(p part) bool { return p.name == "order" }):
 	case im.defersStack(s.path, ""):
 	case im.options.Module: // with_ may add a port or a route

@@ -64,7 +64,9 @@ func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook,
 	if len(profiles) == 0 {
 		profiles = project.Profiles(os.Getenv("COMPOSE_PROFILES"))
 	}
-	made, err := compose.Import(p, compose.Options{Module: f.Module, Deploy: true, Profiles: profiles, Target: im.target})
+	made, err := compose.Import(p, compose.Options{
+		Module: f.Module, Deploy: true, Profiles: profiles, Target: im.target,
+	})
 	if err != nil {
 		return nil, composeError(filepath.Dir(f.Path), err)
 	}
