@@ -152,7 +152,7 @@ func (k *Keeper) examine(ctx context.Context, s *store, row *api.Volume, v *task
 		Id: row.Id, Kind: row.Kind, Generation: row.Generation, Runtime: s.Name(), Place: v.Place,
 	}}
 	if volumeorders.IsManaged(row) {
-		h.Unowned, h.OnRemove = v.Unowned, v.OnRemove
+		h.Unowned, h.OnRemove, h.OptionsHash = v.Unowned, v.OnRemove, v.OptionsHash
 	}
 	if v.Folder == "" {
 		return h, nil

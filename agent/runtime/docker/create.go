@@ -215,7 +215,14 @@ func addMounts(q *request, t *task.Task, volumes map[string]string) error {
 				return fmt.Errorf("mount at %q names volume %q, which the task doesn't have", m.Target, m.Source)
 			}
 			out.Source, out.VolumeOptions = name, existingOnly()
+			out.VolumeOptions.NoCopy = slices.ContainsFunc(t.Volumes, func(v *api.VolumeSpec) bool {
+				return v.Name == m.Source && len(v.Files) > 0
+			})
 		case api.MountTmpfs:
+			if len(m.Flags) > 0 || m.Uid != 0 || m.Gid != 0 {
+				addTmpfs(q, m)
+				continue
+			}
 			out.Source = ""
 			out.TmpfsOptions = &mount.TmpfsOptions{SizeBytes: m.Size, Mode: os.FileMode(m.Mode)}
 		case api.MountBind:
@@ -237,6 +244,21 @@ func addMounts(q *request, t *task.Task, volumes map[string]string) error {
 		q.host.Mounts = append(q.host.Mounts, out)
 	}
 	return nil
+}
+
+// addTmpfs mounts a tmpfs in Docker's older syntax, which has all options in every version.
+func addTmpfs(q *request, m *api.Mount) {
+	options := append(slices.Clone(m.Flags), fmt.Sprintf("uid=%d,gid=%d", m.Uid, m.Gid))
+	if m.Size > 0 {
+		options = append(options, fmt.Sprintf("size=%d", m.Size))
+	}
+	if m.Mode != 0 {
+		options = append(options, fmt.Sprintf("mode=%o", m.Mode))
+	}
+	if q.host.Tmpfs == nil {
+		q.host.Tmpfs = map[string]string{}
+	}
+	q.host.Tmpfs[m.Target] = strings.Join(options, ",")
 }
 
 func (r *Runtime) addNetworks(q *request, t *task.Task, networks []attached) {

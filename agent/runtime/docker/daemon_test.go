@@ -102,11 +102,11 @@ func TestSELinuxLabelsOnlyOwnFiles(t *testing.T) {
 func TestDockerDesktopCannotSeeFiles(t *testing.T) {
 	denied := errors.New("mounts denied: \nThe path /dev/shm/c/t/0 is not shared from the host " +
 		"and is not known to Docker.")
-	err := explainMount(denied, []string{"/dev/shm/c/t/0"}, traits{desktop: true})
+	err := explainMount(denied, "/dev/shm/c/t", traits{desktop: true})
 	if !strings.HasPrefix(err.Error(), "secrets and configs are in /dev/shm/c,") {
 		t.Error(err)
 	}
-	if err := explainMount(denied, []string{"/dev/shm/c/other/0"}, traits{desktop: true}); err != denied {
+	if err := explainMount(denied, "/dev/shm/c/other", traits{desktop: true}); err != denied {
 		t.Errorf("for another mount: %v", err)
 	}
 }

@@ -22,6 +22,8 @@ const (
 	labelOnRemove = "orch.on_remove"
 	// labelGeneration is on volumes whose generation isn't 0.
 	labelGeneration = "orch.generation"
+	// labelFiles is on volumes that were created to start with files.
+	labelFiles = "orch.files"
 	// labelBorrows is on containers that write to managed volumes as external ones, without sharing them.
 	labelBorrows = "orch.borrows"
 )

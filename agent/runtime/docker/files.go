@@ -38,21 +38,22 @@ func (r *Runtime) writeFiles(t *task.Task) ([]string, error) {
 // addFiles mounts the task's files, which are at paths. With SELinux, Docker has to label them for this container,
 // which only its older syntax for mounts can request. The paths of bind() are never labelled: the host may need theirs.
 func addFiles(q *request, t *task.Task, paths []string, is traits) error {
-	for i, f := range t.Files {
-		switch target := taskfiles.Path(f); {
+	mounts := taskfiles.Mounts(t.Files, paths)
+	for _, m := range mounts {
+		switch f, target := m.File, m.Target; {
 		case !is.selinux:
 			q.host.Mounts = append(q.host.Mounts,
-				mount.Mount{Type: mount.TypeBind, Source: paths[i], Target: target, ReadOnly: !f.Writable})
+				mount.Mount{Type: mount.TypeBind, Source: m.Source, Target: target, ReadOnly: !f.Writable})
 		case strings.Contains(target, ":"):
 			return fmt.Errorf("cannot label file %q for SELinux, as its path %q has a colon: choose another path",
 				f.Name, target)
 		case f.Writable:
-			q.host.Binds = append(q.host.Binds, paths[i]+":"+target+":rw,Z")
+			q.host.Binds = append(q.host.Binds, m.Source+":"+target+":rw,Z")
 		default:
-			q.host.Binds = append(q.host.Binds, paths[i]+":"+target+":ro,Z")
+			q.host.Binds = append(q.host.Binds, m.Source+":"+target+":ro,Z")
 		}
 	}
-	return nil
+	return taskfiles.AddMountPoints(mounts, t.Spec.Mounts)
 }
 
 // labelScratch has Docker label the writable binds of a scratch task for SELinux, as it does volumes. They are all
@@ -67,13 +68,13 @@ func labelScratch(q *request) {
 	})
 }
 
-// explainMount adds a hint to an error of Docker Desktop about one of a task's files, which are at paths.
-func explainMount(err error, paths []string, is traits) error {
-	if !is.desktop || len(paths) == 0 || !strings.Contains(err.Error(), filepath.Dir(paths[0])) {
+// explainMount adds a hint to an error of Docker Desktop about one of a task's files, which are in dir.
+func explainMount(err error, dir string, is traits) error {
+	if !is.desktop || !strings.Contains(err.Error(), dir) {
 		return err
 	}
 	return fmt.Errorf("secrets and configs are in %s, which Docker Desktop can't see: share it under Settings > "+
-		"Resources > File sharing, or use Docker Engine: %w", filepath.Dir(filepath.Dir(paths[0])), err)
+		"Resources > File sharing, or use Docker Engine: %w", filepath.Dir(dir), err)
 }
 
 // giveFiles makes the task's user the owner of its files, which are at paths. The created container has the
@@ -95,7 +96,10 @@ func (r *Runtime) giveFiles(ctx context.Context, t *task.Task, container string,
 	if err != nil {
 		return err
 	}
-	for _, path := range paths {
+	for i, path := range paths {
+		if i < len(t.Files) && t.Files[i].IsFolder {
+			continue
+		}
 		if err := os.Lchown(path, uid, gid); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/mount"
@@ -35,7 +36,7 @@ func needsOwner(f *api.TaskFile) bool { return f.Writable || isPrivate(f) }
 // isPrivate reports whether the permissions to read and execute a file depend on the user.
 func isPrivate(f *api.TaskFile) bool {
 	mode := taskfiles.Mode(f) & 0o555
-	return mode != 0o444 && mode != 0o555
+	return mode != 0o444 && mode != 0o555 && !f.IsLink && !f.IsFolder
 }
 
 // handOver makes Docker give a task's files, which are at paths, to its user, as far as that matters.
@@ -43,7 +44,7 @@ func (r *Runtime) handOver(ctx context.Context, t *task.Task, container string, 
 	if !slices.ContainsFunc(t.Files, needsOwner) {
 		return nil
 	}
-	return r.withChmod(ctx, t.ID, container, filepath.Dir(paths[0]), func(set chmod) error {
+	return r.withChmod(ctx, t.ID, container, r.files.Of(t.ID), func(set chmod) error {
 		for i, f := range t.Files {
 			if !needsOwner(f) {
 				continue
@@ -113,7 +114,7 @@ func (r *Runtime) withChmod(ctx context.Context, id, container, dir string, use 
 	return r.withMount(ctx, handoverName(r.cfg.Cluster, id), is.Image, m, func(helper string) error {
 		return use(func(file string, mode fs.FileMode) error {
 			err := r.unpack(ctx, helper, &tar.Header{
-				Typeflag: tar.TypeLink, Name: path.Join(target, link), Linkname: path.Join(target, filepath.Base(file)),
+				Typeflag: tar.TypeLink, Name: path.Join(target, link), Linkname: target + strings.TrimPrefix(file, dir),
 				Uid: uid, Gid: gid, Mode: int64(mode), ModTime: time.Now(),
 			})
 			if err != nil {

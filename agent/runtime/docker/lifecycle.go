@@ -122,7 +122,7 @@ func (r *Runtime) tryCreate(ctx context.Context, t *task.Task) (string, error) {
 	if taken && strings.Contains(err.Error(), "already in use") {
 		id = q.name // the container exists already
 	} else if err != nil {
-		return "", explainMount(explainRemoved(err), files, is)
+		return "", explainMount(explainRemoved(err), r.files.Of(t.ID), is)
 	}
 	for _, n := range q.more {
 		err := r.docker.NetworkConnect(ctx, n.name, id, r.endpoint(t, n))

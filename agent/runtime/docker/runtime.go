@@ -178,7 +178,7 @@ func (r *Runtime) Prepare(ctx context.Context, t *task.Task, progress func(strin
 		_, err = r.ensureNetworks(ctx, t)
 	}
 	if err == nil {
-		_, err = r.ensureVolumes(ctx, t)
+		_, err = r.ensureVolumes(ctx, named)
 	}
 	if err == nil {
 		_, err = r.writeFiles(r.withResolver(named))

@@ -39,7 +39,7 @@ var managedName = regexp.MustCompile(`^orch(?:-([1-9][0-9]{0,17}))?_([a-z0-9][a-
 
 // identify returns whose a volume is.
 func (r *Runtime) identify(v *volume.Volume) task.Volume {
-	is := task.Volume{Place: v.Name}
+	is := task.Volume{Place: v.Name, OptionsHash: api.OptionsHash(v.Driver, v.Options)}
 	switch v.Labels[labelCluster] {
 	case r.cfg.Cluster:
 		is.ID, is.OnRemove = v.Labels[labelVolume], v.Labels[labelOnRemove]
@@ -69,7 +69,7 @@ func (r *Runtime) locate(v *volume.Volume) (folder, opaque string) {
 		return v.Mountpoint, ""
 	}
 	// Its mount point only has the files while a container uses it.
-	if o := strings.Split(v.Options["o"], ","); slices.Contains(o, "bind") || slices.Contains(o, "rbind") {
+	if api.IsBindVolume(v.Driver, v.Options) {
 		folder = v.Options["device"]
 	}
 	return folder, "it has options for its driver"
@@ -133,7 +133,10 @@ func (r *Runtime) removeVolume(ctx context.Context, name string) error {
 	if err := r.removeContainer(ctx, chownerName(name)); err != nil {
 		return err
 	}
-	return r.docker.VolumeRemove(ctx, name, false)
+	if err := r.docker.VolumeRemove(ctx, name, false); err != nil {
+		return err
+	}
+	return r.docker.VolumeRemove(ctx, markerName(name), true) // with force, it may be missing
 }
 
 // pruneVolumes removes the volumes with on_remove = "delete" of all stacks that keep doesn't contain, unless a

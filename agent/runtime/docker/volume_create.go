@@ -30,6 +30,9 @@ func (r *Runtime) ensureVolumes(ctx context.Context, t *task.Task) (map[string]s
 			names[v.Name] = v.Name
 		default:
 			name, err := r.ensureVolume(ctx, t.VolumeID(v.Name), t.Generation(v.Name), v, claim)
+			if err == nil {
+				err = r.fillVolume(ctx, t, v, name)
+			}
 			if err != nil {
 				return nil, fmt.Errorf("cannot create volume %q: %w", v.Name, r.plain(err))
 			}
@@ -97,10 +100,13 @@ func (r *Runtime) ensureVolume(
 	if generation > 0 {
 		opts.Labels[labelGeneration] = strconv.FormatUint(generation, 10)
 	}
+	if len(v.Files) > 0 {
+		opts.Labels[labelFiles] = "true"
+	}
 	for _, opts.Name = range []string{name, r.uniqueName(name)} {
 		is, err := r.docker.VolumeInspect(ctx, opts.Name)
 		if absent(err) { // if it has appeared since, Docker returns that one
-			is, err = r.docker.VolumeCreate(ctx, opts)
+			is, err = r.createVolume(ctx, opts)
 		}
 		switch found := r.identify(&is); {
 		case err != nil:

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -16,7 +17,19 @@ type bind struct {
 	Source   string // empty: a new tmpfs
 	Target   string
 	ReadOnly bool
-	Size     int64 // bytes, tmpfs only; 0: the kernel's default
+	// The others are for a tmpfs, as in api.Mount.
+	Size           int64
+	Mode, UID, GID uint32
+	Flags          []string
+}
+
+// tmpfsFlags has what each of api.TmpfsFlags sets and clears.
+var tmpfsFlags = map[string]struct{ set, clear uintptr }{
+	"exec": {clear: unix.MS_NOEXEC}, "noexec": {set: unix.MS_NOEXEC},
+	"suid": {clear: unix.MS_NOSUID}, "nosuid": {set: unix.MS_NOSUID},
+	"dev": {clear: unix.MS_NODEV}, "nodev": {set: unix.MS_NODEV},
+	"noatime": {set: unix.MS_NOATIME}, "nodiratime": {set: unix.MS_NODIRATIME},
+	"relatime": {set: unix.MS_RELATIME}, "strictatime": {set: unix.MS_STRICTATIME},
 }
 
 // enter moves the calling thread, which must be locked and never unlocked, into a new
@@ -63,11 +76,17 @@ func (e *mounter) mount(b bind) error {
 		return err
 	}
 	if b.Source == "" {
-		opts := "mode=1777"
+		opts := fmt.Sprintf("mode=%o", cmp.Or(b.Mode, 0o1777))
+		if b.UID != 0 || b.GID != 0 {
+			opts += fmt.Sprintf(",uid=%d,gid=%d", b.UID, b.GID)
+		}
 		if b.Size > 0 {
 			opts += fmt.Sprintf(",size=%d", b.Size)
 		}
 		flags := uintptr(unix.MS_NOSUID | unix.MS_NODEV)
+		for _, name := range b.Flags {
+			flags = flags&^tmpfsFlags[name].clear | tmpfsFlags[name].set
+		}
 		if b.ReadOnly {
 			flags |= unix.MS_RDONLY
 		}

@@ -225,7 +225,7 @@ func (r *Runtime) mount(t *task.Task, l *launch, env map[string]string) error {
 			b.Source = path
 			env[variable] = path
 		case api.MountTmpfs:
-			b.Source = ""
+			b.Source, b.Mode, b.UID, b.GID, b.Flags = "", m.Mode, m.Uid, m.Gid, m.Flags
 		case api.MountBind: // Source is the path on the host
 			if _, err := os.Stat(m.Source); m.Create && os.IsNotExist(err) && os.Geteuid() == 0 {
 				if err := os.MkdirAll(m.Source, 0o755); err != nil {
@@ -288,34 +288,40 @@ func (r *Runtime) writeFiles(t *task.Task, l *launch) ([]string, error) {
 
 // placeFiles adds the task's files, which are at paths, to l and env.
 func placeFiles(t *task.Task, l *launch, env map[string]string, paths []string) error {
-	for i, f := range t.Files {
-		target := taskfiles.Path(f)
-		kind := "CONFIG"
+	mounts := taskfiles.Mounts(t.Files, paths)
+	for _, m := range mounts {
+		f, target := m.File, m.Target
+		kind, name := "CONFIG", f.Name
 		if f.Secret {
 			kind = "SECRET"
+		} else if f.Folder != "" { // its variable has the name of the config
+			name = strings.TrimSuffix(name, strings.TrimPrefix(f.Path, f.Folder))
 		}
-		env["ORCH_"+kind+"_"+api.EnvName(f.Name)] = paths[i]
+		env["ORCH_"+kind+"_"+api.EnvName(name)] = m.Source
 		if os.Geteuid() == 0 {
-			l.Mounts = append(l.Mounts, bind{Source: paths[i], Target: target, ReadOnly: !f.Writable})
+			l.Mounts = append(l.Mounts, bind{Source: m.Source, Target: target, ReadOnly: !f.Writable})
 			continue
 		}
-		if target == taskfiles.DefaultPath(f) || mentions(t.Spec, "ORCH_"+kind+"_"+api.EnvName(f.Name)) {
+		if target == taskfiles.DefaultPath(f) || mentions(t.Spec, "ORCH_"+kind+"_"+api.EnvName(name)) {
 			continue // the task doesn't need it at target, as the variable has its path
 		}
 		if !strings.HasPrefix(target, l.Dir+"/") {
 			return fmt.Errorf("cannot put %q at %q: that needs root for processes; "+
 				"without it use a path under the working folder, or $ORCH_%s_%s",
-				f.Name, target, kind, api.EnvName(f.Name))
+				name, target, kind, api.EnvName(name))
 		}
 		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 			return err
 		}
-		if at, err := os.Readlink(target); err != nil || at != paths[i] {
-			if err := os.Symlink(paths[i], target); err != nil {
+		if at, err := os.Readlink(target); err != nil || at != m.Source {
+			if err := os.Symlink(m.Source, target); err != nil {
 				return err
 			}
 		}
 		l.Links = append(l.Links, target)
 	}
-	return nil
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	return taskfiles.AddMountPoints(mounts, t.Spec.Mounts)
 }

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"orch/agent/runtime/taskfiles"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/engine/api/volumeorders"
@@ -99,6 +100,10 @@ func (r *Runtime) ensureVolume(t *task.Task, v *api.VolumeSpec, l *launch) (stri
 	case !errors.Is(err, fs.ErrNotExist):
 	case claim.Exists:
 		return "", volumeorders.Gone(t.VolumeID(v.Name))
+	case len(v.Files) > 0:
+		if err = r.createFilled(path, v, l); err == nil {
+			err = r.createVolume(path, v.OnRemove)
+		}
 	default:
 		if err = r.createVolume(path, v.OnRemove); err == nil && v.Owner == "" {
 			err = l.chown(path)
@@ -111,6 +116,29 @@ func (r *Runtime) ensureVolume(t *task.Task, v *api.VolumeSpec, l *launch) (stri
 		return "", fmt.Errorf("cannot create volume %q: %w", v.Name, err)
 	}
 	return path, nil
+}
+
+// createFilled creates the folder of a volume that starts with files. It only gets its name once they are complete.
+func (r *Runtime) createFilled(path string, v *api.VolumeSpec, l *launch) (err error) {
+	uid, gid := l.UID, l.GID
+	if v.Owner != "" {
+		if uid, gid, err = api.Owner(v.Owner); err != nil {
+			return err
+		}
+	}
+	r.parents.Lock()
+	defer r.parents.Unlock()
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) { // another task was faster
+		return err
+	}
+	fresh := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".new")
+	if err := errors.Join(os.RemoveAll(fresh), os.MkdirAll(fresh, 0o755)); err != nil {
+		return err
+	}
+	if err := taskfiles.WriteVolume(fresh, v, uid, gid); err != nil {
+		return errors.Join(err, os.RemoveAll(fresh))
+	}
+	return os.Rename(fresh, path)
 }
 
 // ensureVolumes calls ensureVolume for the volumes of a task that is prepared, as it may have waited since.

@@ -88,6 +88,8 @@ func Run(t *testing.T, f Fixture) {
 		{"an incoming volume is left to its operation", incomingVolume}, {"a missing folder isn't created", goneFolder},
 		{"volumes are only pruned on request", prunedVolume},
 		{"a missing folder is created on request", createdFolder}, {"a file is writable", writableFile},
+		{"a folder is mounted as a whole", wholeFolder}, {"a volume starts with files", volumeWithFiles},
+		{"a tmpfs has options", tmpfsOptions},
 		{"a volume has an owner", ownedVolume}, {"files are reloaded", reloads}, {"attach", attaches},
 		{"files of another user are reloaded", reloadsOfUser}, {"copies", copies},
 		{"user", users}, {"out of memory", memory}, {"wait ends with its context", waits},

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"golang.org/x/sys/unix"
 
@@ -30,7 +29,7 @@ func (d *Dir) RewriteWith(id string, files []*api.TaskFile, overwrite func(path 
 		if f.OnChange == "" {
 			continue
 		}
-		if err := overwrite(filepath.Join(d.root, FolderName(id), strconv.Itoa(i)), f); err != nil {
+		if err := overwrite(filepath.Join(d.Of(id), place(files, i)), f); err != nil {
 			return fmt.Errorf("cannot write file %q of task %q: %w", f.Name, id, err)
 		}
 	}

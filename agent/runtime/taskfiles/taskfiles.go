@@ -11,8 +11,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -72,10 +72,10 @@ func (d *Dir) Write(id string, uid, gid int, files []*api.TaskFile) ([]string, e
 	if len(files) == 0 {
 		return nil, nil
 	}
-	dir := filepath.Join(d.root, FolderName(id))
+	dir := d.Of(id)
 	paths := make([]string, len(files))
 	for i := range files {
-		paths[i] = filepath.Join(dir, strconv.Itoa(i))
+		paths[i] = filepath.Join(dir, place(files, i))
 	}
 	if _, err := os.Stat(dir); err == nil {
 		return paths, nil
@@ -87,55 +87,81 @@ func (d *Dir) Write(id string, uid, gid int, files []*api.TaskFile) ([]string, e
 	if err := os.Mkdir(fresh, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot write the files of task %q: %w", id, err)
 	}
-	for i, f := range files {
-		if err := write(filepath.Join(fresh, strconv.Itoa(i)), f, uid, gid); err != nil {
-			err = fmt.Errorf("cannot write file %q of task %q: %w", f.Name, id, err)
-			return nil, errors.Join(err, os.RemoveAll(fresh))
-		}
-	}
-	if err := chown(fresh, uid, gid); err != nil {
-		return nil, errors.Join(err, os.RemoveAll(fresh))
+	if err := writeAll(fresh, files, uid, gid); err != nil {
+		return nil, errors.Join(fmt.Errorf("cannot write the files of task %q: %w", id, err), os.RemoveAll(fresh))
 	}
 	return paths, os.Rename(fresh, dir)
 }
 
-func write(path string, f *api.TaskFile, uid, gid int) error {
-	if err := os.WriteFile(path, f.Content, 0o600); err != nil {
+func writeAll(dir string, files []*api.TaskFile, uid, gid int) error {
+	root, err := os.OpenRoot(dir) // no link among the files can lead out of it
+	if err != nil {
 		return err
 	}
-	if err := chown(path, uid, gid); err != nil {
-		return err
+	defer root.Close()
+	for i, f := range files {
+		if err := write(root, place(files, i), f, uid, gid); err != nil {
+			return fmt.Errorf("%q: %w", f.Name, err)
+		}
 	}
-	return os.Chmod(path, Mode(f))
+	return chown(root, ".", uid, gid)
 }
+
+// write creates a file, a link or a folder. Folders stay the agent's, so that it can delete them.
+func write(root *os.Root, name string, f *api.TaskFile, uid, gid int) error {
+	if f.IsFolder {
+		return makeFolders(root, name)
+	}
+	if err := makeFolders(root, path.Dir(name)); err != nil {
+		return err
+	}
+	if f.IsLink {
+		return errors.Join(root.Symlink(string(f.Content), name), chown(root, name, uid, gid))
+	}
+	if err := root.WriteFile(name, f.Content, 0o600); err != nil {
+		return err
+	}
+	if err := chown(root, name, uid, gid); err != nil {
+		return err
+	}
+	return root.Chmod(name, Mode(f))
+}
+
+// folderMode has the permissions of a folder that declares none.
+const folderMode = 0o755
 
 // Mode returns the permissions of a file. Mode 0 stands for 0400 for a secret and 0444 for a config.
 func Mode(f *api.TaskFile) fs.FileMode {
 	switch mode := fs.FileMode(f.Mode & 0o777); {
 	case mode != 0:
 		return mode
+	case f.IsFolder:
+		return folderMode
 	case f.Secret:
 		return 0o400
 	}
 	return 0o444
 }
 
-func chown(path string, uid, gid int) error {
+func chown(root *os.Root, name string, uid, gid int) error {
 	if uid == os.Geteuid() && gid == os.Getegid() {
 		return nil
 	}
-	return os.Chown(path, uid, gid)
+	return root.Lchown(name, uid, gid)
 }
+
+// Of returns the folder that has a task's files.
+func (d *Dir) Of(id string) string { return filepath.Join(d.root, FolderName(id)) }
 
 // Has reports whether a task's files have been written.
 func (d *Dir) Has(id string) bool {
-	_, err := os.Stat(filepath.Join(d.root, FolderName(id)))
+	_, err := os.Stat(d.Of(id))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // Remove deletes a task's files, if it has any.
 func (d *Dir) Remove(id string) error {
-	dir := filepath.Join(d.root, FolderName(id))
+	dir := d.Of(id)
 	return errors.Join(os.RemoveAll(dir), os.RemoveAll(dir+".new"))
 }
 

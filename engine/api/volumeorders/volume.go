@@ -11,6 +11,8 @@ type Volume struct {
 	Place      string // Docker's name of the volume, or its folder
 	Folder     string // where its files are on this host; empty: unknown
 	Opaque     string // why orch can't copy it; empty: it can, if it may read Folder
+	// OptionsHash is the api.OptionsHash of a Docker volume.
+	OptionsHash string
 }
 
 // GenerationIn finds a generation of a managed volume in a list of volumes, or returns nil. An earlier release may have
