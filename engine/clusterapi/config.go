@@ -35,7 +35,11 @@ func (s *Server) ListConfigs(
 func configStatus(v state.View, stack *api.StackSpec, c *api.ConfigSpec) *api.ConfigStatus {
 	out := &api.ConfigStatus{Stack: stack.Name, Config: c}
 	for _, svc := range stack.Services {
-		mounts := slices.ContainsFunc(svc.Task.GetConfigs(), func(f *api.FileRef) bool { return f.Name == c.Name })
+		isIt := func(f *api.FileRef) bool { return f.Name == c.Name }
+		mounts := slices.ContainsFunc(svc.Task.GetConfigs(), isIt) ||
+			slices.ContainsFunc(stack.Volumes, func(vol *api.VolumeSpec) bool {
+				return slices.ContainsFunc(vol.Files, isIt) && spec.Mounts(svc.Task, vol.Name)
+			})
 		if mounts || slices.ContainsFunc(svc.Routes, func(r *api.RouteSpec) bool {
 			return slices.Contains(spec.RouteConfigs(r), c.Name)
 		}) {

@@ -134,12 +134,12 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 			continue
 		}
 		if vol := spec.DeclaredVolume(stack, mount.Source); vol != nil {
-			as.Volumes = append(as.Volumes, withoutBackup(names.FillVolume(vol)))
+			as.Volumes = append(as.Volumes, withFiles(stack, withoutBackup(names.FillVolume(vol))))
 			continue
 		}
 		for _, vol := range stack.GetVolumes() { // its name has placeholders
 			if vol = names.FillVolume(vol); vol.Name == mount.Source {
-				as.Volumes = append(as.Volumes, withoutBackup(vol))
+				as.Volumes = append(as.Volumes, withFiles(stack, withoutBackup(vol)))
 			}
 		}
 	}
@@ -169,7 +169,7 @@ func (a assigner) provide(
 			text := api.FillSecrets(names.Fill(string(c.Content)), values)
 			as.Files = append(as.Files, &api.TaskFile{
 				Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: []byte(text), OnChange: ref.OnChange,
-				Writable: ref.Writable,
+				Writable: ref.Writable, Folder: ref.Folder, IsLink: ref.IsLink, IsFolder: ref.IsFolder,
 			})
 		}
 	}
@@ -182,6 +182,17 @@ func withoutBackup(vol *api.VolumeSpec) *api.VolumeSpec {
 	if vol.Backup != nil {
 		vol = proto.CloneOf(vol)
 		vol.Backup = nil
+	}
+	return vol
+}
+
+// withFiles returns a volume of a stack with the content of the files that it starts with.
+func withFiles(stack *api.StackSpec, vol *api.VolumeSpec) *api.VolumeSpec {
+	if len(vol.Files) > 0 {
+		vol = proto.CloneOf(vol)
+		for _, f := range vol.Files {
+			f.Content = spec.Find(stack.Configs, f.Name).GetContent()
+		}
 	}
 	return vol
 }

@@ -18,6 +18,8 @@ import (
 func named(m protoreflect.Message) {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
+		case f.Kind() == protoreflect.BytesKind: // only assignments have content
+			m.Clear(f)
 		case f.IsMap() || f.Kind() != protoreflect.MessageKind:
 		case !f.IsList():
 			named(v.Message())

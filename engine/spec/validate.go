@@ -88,6 +88,7 @@ func Validate(s *api.StackSpec) error {
 	}
 	v.ttl()
 	v.copies()
+	v.files()
 	v.backups()
 	v.renames()
 	v.networks()

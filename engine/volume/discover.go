@@ -47,7 +47,7 @@ func isWellFormed(h *api.HostVolume) bool {
 	stack, name, _ := strings.Cut(h.Id, "/")
 	return cmp.Or(h.Kind, api.VolumeManaged) == api.VolumeManaged && stack != "" && name != "" &&
 		!strings.Contains(name, "/") && !strings.ContainsFunc(h.Id, unicode.IsControl) && h.Generation < 1<<32 &&
-		max(len(h.Id), len(h.Mark), len(h.Runtime), len(h.OnRemove)) <= maxName
+		max(len(h.Id), len(h.Mark), len(h.Runtime), len(h.OnRemove), len(h.OptionsHash)) <= maxName
 }
 
 // isFormer reports whether a report's entry is a former volume, which is nothing to the cluster without its row.

@@ -135,6 +135,7 @@ func see(row *api.Volume, h *api.HostVolume) {
 	default:
 		row.Formerly = nil
 		row.Exists, row.Empty, row.Mark = true, h.Empty, cmp.Or(h.Mark, row.Mark)
+		row.OptionsHash = h.OptionsHash
 		if !row.InTrash() && h.ReplacedAt != nil && !h.ReplacedAt.AsTime().Before(row.ChosenAt.AsTime()) {
 			row.Outdated = true
 		}

@@ -280,6 +280,6 @@ func mentions(t *api.TaskSpec, target string) bool {
 // hasFileAt reports whether a task has a config or a secret at a path.
 func hasFileAt(t *api.TaskSpec, target string) bool {
 	return slices.ContainsFunc(slices.Concat(t.Configs, t.Secrets), func(f *api.FileRef) bool {
-		return path.Clean(f.Path) == target
+		return path.Clean(f.Path) == target || f.Folder == target
 	})
 }

@@ -146,15 +146,6 @@ func TestAMountOverAnImagesVolumeStartsEmpty(t *testing.T) {
 	require.Contains(t, got[0].Advice, "`orch cp app/db.1:/1 FOLDER`")
 }
 
-func TestChangedOptionsOfAnExistingVolumeGetAWarning(t *testing.T) {
-	w := clusterOf(t, app("db data"))
-	d := &Draft{Release: &api.Release{Stack: "app", Spec: app("db data")}}
-	d.Release.Spec.Volumes[0].Options = map[string]string{"device": "/srv", "o": "bind"}
-	succeed(t, d.checkData(w.State.View()))
-	require.Len(t, d.Warnings, 1)
-	require.Contains(t, d.Warnings[0], "keeps its driver and options")
-}
-
 func TestARenameIsAdvisedWhereItKeepsTheData(t *testing.T) {
 	const both = `add renamed_from = "a" to the volume (in Compose, x-orch-renamed-from: a), ` +
 		"or run `orch volume rename app/a b` first."

@@ -93,6 +93,9 @@ func addObjects(s *api.StackSpec, svc *api.ServiceSpec, from *api.StackSpec) {
 	}
 	for _, m := range svc.Task.GetMounts() {
 		s.Volumes = with(s.Volumes, from.GetVolumes(), m.Source)
+		for _, ref := range spec.DeclaredVolume(from, m.Source).GetFiles() {
+			s.Configs = with(s.Configs, from.GetConfigs(), ref.Name)
+		}
 	}
 	for _, ref := range svc.Task.GetSecrets() {
 		s.Secrets = with(s.Secrets, from.GetSecrets(), ref.Name)

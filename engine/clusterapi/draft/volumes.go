@@ -1,10 +1,8 @@
 package draft
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"orch/engine/api"
@@ -42,7 +40,7 @@ func (d *Draft) checkData(v state.View) error {
 	}
 	c.undecided(d.bundle != nil)
 	c.inMemory()
-	c.changedOptions()
+	c.unappliedChanges(d.isRollback)
 	c.secondWriters()
 	c.backups(d.newContent)
 	if len(c.problems) > 0 {
@@ -72,19 +70,6 @@ func (c *dataCheck) report(tolerated bool, origin, format string, args ...any) {
 		c.warnings = append(c.warnings, p.Text)
 	case !tolerated && !slices.Contains(c.problems, p):
 		c.problems = append(c.problems, p)
-	}
-}
-
-// changedOptions warns of a new driver or new options for a volume that exists, since Docker can't change them.
-func (c *dataCheck) changedOptions() {
-	before := running(c.view, c.stack.Name)
-	for _, vol := range c.stack.Volumes {
-		old := spec.DeclaredVolume(before, vol.Name)
-		if old != nil && !vol.External &&
-			(cmp.Or(old.Driver, "local") != cmp.Or(vol.Driver, "local") || !maps.Equal(old.Options, vol.Options)) {
-			c.report(true, "", "%s keeps its driver and options on the nodes that already have it: to change them, "+
-				"declare a volume with another name, and copy the data", describedName(vol.Name))
-		}
 	}
 }
 

@@ -1,0 +1,60 @@
+package spec
+
+import (
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+)
+
+// CheckVolumeFiles returns why a volume can't start with files, or "".
+func CheckVolumeFiles(v *api.VolumeSpec) string {
+	if len(v.Files) > 0 && (v.External || v.Unpinned || api.OptionsHash(v.Driver, v.Options) != plainOptions) {
+		return "only a volume without external, driver, options and pin can start with files, because any other " +
+			"may have data already"
+	}
+	return ""
+}
+
+var plainOptions = api.OptionsHash("", nil)
+
+// files checks the files of volumes and of whole folders, and the flags of tmpfs mounts.
+func (v *validator) files() {
+	for _, vol := range v.spec.Volumes {
+		if why := CheckVolumeFiles(vol); why != "" {
+			v.problem(vol.Origin, "volume %q: %s", vol.Name, why)
+		}
+		for _, f := range vol.Files {
+			if Find(v.spec.Configs, f.Name) == nil {
+				v.problem(vol.Origin, "volume %q: config %q is not in the stack", vol.Name, f.Name)
+			}
+			if !IsInner(f.Path) && (f.Path != "." || !f.IsFolder) {
+				v.problem(vol.Origin, "volume %q: %q is not a path inside it", vol.Name, f.Path)
+			}
+		}
+	}
+	for _, s := range v.spec.Services {
+		for _, f := range s.Task.GetConfigs() {
+			name, isBelow := strings.CutPrefix(f.Path, f.Folder+"/")
+			switch {
+			case f.Folder == "" && (f.IsLink || f.IsFolder):
+				v.problem(s.Origin, "service %q: config %q is a link or a subfolder, but in no folder", s.Name, f.Name)
+			case f.Folder == "":
+			case !isBelow || !IsInner(name) || !path.IsAbs(f.Folder) || f.Writable || f.OnChange != "":
+				v.problem(s.Origin, "service %q: config %q is not a fixed file inside %s", s.Name, f.Name, f.Folder)
+			}
+		}
+		for _, m := range s.Task.GetMounts() {
+			for _, flag := range m.Flags {
+				if !slices.Contains(api.TmpfsFlags, flag) {
+					v.problem(firstOf(m.Origin, s.Origin), "service %q: tmpfs has no option %q", s.Name, flag)
+				}
+			}
+		}
+	}
+}
+
+// IsInner reports whether a path is clean and relative, and names something inside the folder that it starts from.
+func IsInner(name string) bool { return fs.ValidPath(name) && name != "." }
