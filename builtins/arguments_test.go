@@ -16,8 +16,8 @@ import (
 var full = map[string]string{
 	"network": `network("n", encrypted = False, internal = True, subnet = "10.1.0.0/24", labels = {"a": 1})`,
 	"port":    `port(80, publish = 8080, host_ip = "10.0.0.1", proxy_protocol = True, name = "web")`,
-	"volume": `volume("v-" + task.slot, options = {"o": "x"}, on_remove = "delete", shared = True, owner = "70:70",
-    backup = backup("far"))`,
+	"volume": `volume("v-" + task.slot, on_remove = "delete", shared = True, owner = "70:70",
+    backup = backup("far"), files = config("c", dir = "c", modes = {"a": 0o600}))`,
 	"backup": `backup("far", every = "1d", keep = {"weekly": 4}, consistency = "stop", before = ["a"], after = ["b"],
     service = "db", max_pause = "1m", timeout = "1h", verify = job("j", image = "x"), verify_every = "30d")`,
 	"dump":      `dump(["a", 1], restore = ["b"])`,
@@ -42,7 +42,7 @@ var full = map[string]string{
     secrets = [secret("npm", from_env = "NPM")], contexts = {"a": "b"}, ssh = ["default"], cache_from = ["a"],
     cache_to = ["a"])`,
 	"cert":       `cert(secret("a", generate = 8), secret("b", generate = 8))`,
-	"config":     `config("c", content = "text", path = "/c", mode = 0o400)`,
+	"config":     `config("c", dir = "c", path = "/c", mode = 0o400, modes = {"a": 0o600}, links = {"b": "a"})`,
 	"dependency": `started(job("j", image = "x"), timeout = "1m")`,
 	"probe":      `probe.influx("http://x", "d", "q", below = 1.5, above = 1)`,
 	"autoscale": `autoscale(min = 0, max = 9, requests = 70, down_after = "1m", sleep_after = "1h", warm_up = "0s",
@@ -80,7 +80,10 @@ var full = map[string]string{
 func TestAttributesAreArguments(t *testing.T) {
 	tested := map[string]bool{} // by the name of the kind
 	for kind, text := range full {
-		run := &Run{}
+		run := &Run{
+			ListFiles: func(string, string, []string) ([]string, error) { return []string{"a"}, nil },
+			ReadFile:  func(string, string) ([]byte, error) { return []byte("text"), nil },
+		}
 		first := evalWith(t, run, text)
 		f := first.(interface{ function() *Func }).function()
 		for _, k := range first.(interface{ given() []kept }).given() {

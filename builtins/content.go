@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"path"
 	"strings"
 	"text/template"
 
@@ -164,6 +163,8 @@ type content struct {
 	spec  any // *api.SecretSpec | *api.ConfigSpec
 	ref   *api.FileRef
 	files []*Value // of a folder, each a config
+	// hasDefaultMode is set for a file of a folder for which the playbook gives no mode.
+	hasDefaultMode bool
 }
 
 // configFiles returns the configs of a folder, or the config itself.
@@ -199,6 +200,15 @@ var configFunc = &Func{
 		{Name: "writable", Kind: boolKind, Default: "False",
 			Doc: "Let each task change its own copy, which is kept in the node's memory. Changes are lost when the " +
 				"task is replaced. The default mode is then 0o644."},
+		{Name: "whole", Kind: boolKind, Default: "False",
+			Doc: "Mount dir as one read-only folder, which hides what the image has at path. Otherwise its files " +
+				"are added to the image's."},
+		{Name: "modes", Kind: dict(permissionsKind), Default: "{}",
+			Doc: "Permissions that differ from mode, by path in dir. Subfolders only get theirs in a volume."},
+		{Name: "links", Kind: dict(textKind), Default: "{}",
+			Doc: "Targets of symbolic links, by path in dir. For a whole folder or the files of a volume."},
+		{Name: "folders", Kind: list(textKind), Default: "[]",
+			Doc: "Subfolders of dir that exist even without files. For a whole folder or the files of a volume."},
 	},
 	Example: `config(
     "app.conf",
@@ -219,6 +229,7 @@ var configFunc = &Func{
 		if c.bool("writable") && c.str("on_change") != "restart" {
 			c.errorf("writable", "a writable config can't be updated in running tasks: leave on_change out")
 		}
+		c.checkFolderArguments()
 		vars := map[string]any{}
 		if c.has("vars") {
 			if d, ok := get[starlark.Value](c, "vars").(*starlark.Dict); !ok {
@@ -267,26 +278,6 @@ func (c *call) config(name, file, text string) *content {
 		ref.Mode = 0o644
 	}
 	return &content{spec: s, ref: ref}
-}
-
-// configFolder returns a config for each file of a folder, as one value.
-func (c *call) configFolder(name string) starlark.Value {
-	dir, at := strings.TrimSuffix(c.str("dir"), "/"), c.filePath("/"+name)
-	all := &content{ref: &api.FileRef{Path: at}}
-	if c.run.ListFiles == nil {
-		c.errorf("dir", "no files are available here")
-		return c.made("config", name, all, nil)
-	}
-	files, err := c.run.ListFiles(c.at.Filename(), dir)
-	if err != nil {
-		c.errorf("dir", "%v", err)
-	}
-	for _, file := range files {
-		text, _ := c.readFile("dir", dir+"/"+file)
-		one := c.config(name+"/"+file, path.Join(at, file), text)
-		all.files = append(all.files, &Value{kind: "config", name: one.ref.Name, at: c.at, spec: one})
-	}
-	return c.made("config", name, all, fileAttrs(all.ref))
 }
 
 // fileAttrs returns the attributes of a secret or config that its arguments may leave open.

@@ -23,8 +23,8 @@ type Run struct {
 	Root string
 	// ReadFile returns a file of the bundle; path is as written in the module from.
 	ReadFile func(from, path string) ([]byte, error)
-	// ListFiles returns the paths of the files below a folder of the bundle, from there.
-	ListFiles func(from, dir string) ([]string, error)
+	// ListFiles returns the paths of the files below a folder of the bundle, from there, except those in skip.
+	ListFiles func(from, dir string, skip []string) ([]string, error)
 	// CheckPackage returns an error unless a package's folder has exactly the files that are pinned, as a build may
 	// read any of them. It is nil where there are no folders, as on an engine.
 	CheckPackage func(name string) error

@@ -170,6 +170,12 @@ func (b *stackBuilder) service(s *Service) {
 	for _, v := range s.values("mounts") {
 		if vol, ok := v.of.(*Value); ok {
 			b.collect(vol, vol.spec.(*api.VolumeSpec))
+			if vol.files != nil {
+				b.run.reach(vol.files)
+				for _, file := range configFiles(vol.files) {
+					b.collect(file, file.config())
+				}
+			}
 		}
 	}
 	for _, v := range s.values("secrets") {

@@ -45,6 +45,10 @@ var volumeFunc = &Func{
 		{Name: "renamed_from", Kind: textKind, Default: "None", PerTask: true,
 			Doc: "Its previous name in this stack. It keeps that volume's data and backups; if only the new name " +
 				"includes task.slot, slot 1 gets them. It has no effect if the cluster has no such volume."},
+		{Name: "files", Kind: kindOf("config"), Default: "None",
+			Doc: "A config(dir = ...) whose files each new copy starts with, instead of the image's. They belong to " +
+				"owner, or else to the user of the first task that may write to them; if that is root, to the owner " +
+				"of that path in the image. Later changes don't reach a copy that exists."},
 	},
 	Example: `data = volume("influx-data")`,
 	build: func(c *call) (starlark.Value, error) {
@@ -67,7 +71,9 @@ var volumeFunc = &Func{
 		if v.External && v.Owner != "" {
 			c.errorf("owner", "orch never changes an external volume")
 		}
+		c.volumeFiles(v)
 		out := c.made("volume", v.Name, v, nil)
+		out.files = get[*Value](c, "files")
 		if backup := get[*Value](c, "backup"); backup != nil {
 			v.Backup, out.of = backup.spec.(*api.BackupSpec), backup
 		}
@@ -181,11 +187,16 @@ var tmpfsFunc = &Func{
 		{Name: "target", Kind: targetKind, Position: true, Doc: "Absolute path in the task."},
 		{Name: "size", Kind: sizeKind, Default: "None", Doc: "Maximum size; None means the runtime's default."},
 		{Name: "mode", Kind: intKind(1, 0o7777), Default: "None", Doc: "Permissions; None means 0o1777."},
+		{Name: "uid", Kind: countKind, Default: "0", Doc: "Numeric user that owns its folder."},
+		{Name: "gid", Kind: countKind, Default: "0", Doc: "Numeric group that owns its folder."},
+		{Name: "options", Kind: list(choice(api.TmpfsFlags...)), Default: "[]",
+			Doc: `Mount options, such as "exec". The default is nosuid and nodev, and for containers also noexec.`},
 	},
 	Example: `tmpfs("/tmp", size = "64Mi")`,
 	build: func(c *call) (starlark.Value, error) {
 		m := &api.Mount{Type: api.MountTmpfs, Target: c.str("target"), Size: get[int64](c, "size"), Origin: c.origin()}
-		m.Mode = uint32(c.int("mode"))
+		m.Mode, m.Flags = uint32(c.int("mode")), c.strings("options")
+		m.Uid, m.Gid = uint32(c.int("uid")), uint32(c.int("gid"))
 		return c.made("mount", m.Target, m, nil), nil
 	},
 }

@@ -56,9 +56,17 @@ func (c *call) task() *api.TaskSpec {
 		t.Secrets = append(t.Secrets, r)
 	}
 	for _, v := range c.valuesOf("configs") {
-		for _, file := range configFiles(v) {
+		for i, file := range configFiles(v) {
 			r := file.spec.(*content).ref
-			take("configs", r.Path)
+			if i == 0 && r.Folder != "" {
+				take("configs", r.Folder)
+			}
+			if !c.taskConfig(r) {
+				continue
+			}
+			if r.Folder == "" { // a mount may cover a file of a whole folder
+				take("configs", r.Path)
+			}
 			t.Configs = append(t.Configs, r)
 		}
 	}

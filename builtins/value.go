@@ -21,6 +21,7 @@ type Value struct {
 	at         syntax.Position
 	spec       any                 // its protobuf message, mostly
 	of         starlark.Value      // a value that belongs to it, such as a mount's volume
+	files      *Value              // of a volume: the config that it starts with
 	attrs      starlark.StringDict // attributes that differ from the arguments
 	bad        bool                // its call had errors
 }

@@ -15,8 +15,8 @@ import (
 const mostFiles = 1000
 
 // folder returns the sorted paths of all files below a folder, from there, and adds the files to the bundle. So an
-// engine, which only has the bundle, finds the same ones.
-func (e *evaluation) folder(from, dir string) ([]string, error) {
+// engine, which only has the bundle, finds the same ones. Those in skip are neither read nor returned.
+func (e *evaluation) folder(from, dir string, skip []string) ([]string, error) {
 	id, err := refer(from, strings.TrimSuffix(dir, "/"))
 	var files []string
 	if err == nil {
@@ -29,7 +29,7 @@ func (e *evaluation) folder(from, dir string) ([]string, error) {
 		slices.Sort(files)
 	}
 	files = slices.DeleteFunc(files, func(file string) bool { // the CLI may not have made them yet
-		return strings.HasSuffix(strings.TrimSuffix(file, PlacesFile), composedSuffix)
+		return strings.HasSuffix(strings.TrimSuffix(file, PlacesFile), composedSuffix) || slices.Contains(skip, file)
 	})
 	switch {
 	case err != nil:
@@ -52,12 +52,13 @@ func (e *evaluation) folder(from, dir string) ([]string, error) {
 }
 
 // bundledFolder is folder for strategies. It changes nothing, as many threads may call it.
-func (e *evaluation) bundledFolder(from, dir string) ([]string, error) {
+func (e *evaluation) bundledFolder(from, dir string, skip []string) ([]string, error) {
 	id, err := refer(from, strings.TrimSuffix(dir, "/"))
 	if err != nil {
 		return nil, err
 	}
-	return e.src.list(id)
+	files, err := e.src.list(id)
+	return slices.DeleteFunc(files, func(file string) bool { return slices.Contains(skip, file) }), err
 }
 
 func (b bundleSource) list(id string) (files []string, err error) {
