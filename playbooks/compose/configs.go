@@ -8,14 +8,63 @@ import (
 )
 
 // addConfigs mounts a file or a folder of the project as configs.
-func (im *importer) addConfigs(s *service, m mounted, found *Found) {
+func (im *importer) addConfigs(s *service, d *store, m mounted) {
+	found := im.found(d)
 	m.readOnly = m.readOnly || im.holdsBack(s, m.at, m.value+" is read-only")
+	if !m.readOnly && !found.Dir {
+		im.note(m.at, "each task gets its own copy of %s, and what it writes there is lost when it is replaced: "+
+			"add :ro if nothing writes to it, or else mount a folder that has the file", m.value)
+	}
+	if im.defersTask(s, m.at, releasedDifference(m, found)) {
+		im.addReleasedConfigs(s, m, found)
+		return
+	}
+	var c *call
+	if found.Dir {
+		c = im.folderConfig(d, m, false)
+		im.notePrivate(s, m, found.Tree.Files)
+	} else {
+		c = im.fileConfig(m, found.Files[0])
+		im.notePrivate(s, m, found.Files)
+	}
+	s.lists["configs"] = append(s.lists["configs"], part{value: c, at: im.place(m.at)})
+}
+
+// fileConfig returns the config() for a file that is mounted by itself.
+func (im *importer) fileConfig(m mounted, f File) *call {
+	im.addFile(f, m.at)
+	bundled := inBundle(f.Path)
+	c := fn("config", text(im.nameOf("config ", bundled))).with("file", text(bundled)).with("path", m.target)
+	if mode := portableMode(f.Mode); m.readOnly || mode != usualMode {
+		c.with("mode", octal(mode))
+	}
+	if !m.readOnly {
+		c.with("writable", word("True"))
+	}
+	return c
+}
+
+// releasedDifference returns how the configs of addReleasedConfigs differ from a mount, or "" if that doesn't matter.
+func releasedDifference(m mounted, found *Found) string {
+	switch {
+	case found.Dir && !m.readOnly:
+		return "what a task writes to " + m.value + " is lost when it is replaced"
+	case found.Dir:
+		return m.value + " doesn't hide the image's files, and all users can read its own"
+	case privateFiles(found.Files) != nil:
+		return "all users can read " + m.value
+	}
+	return ""
+}
+
+// addReleasedConfigs mounts each file by itself and with fixed permissions, as 0.1.0 did.
+func (im *importer) addReleasedConfigs(s *service, m mounted, found *Found) {
 	add := func(source, bundled string, target text, first File) {
 		c := fn("config", text(im.nameOf("config ", bundled))).with(source, text(bundled)).with("path", target)
 		switch {
-		case first.Program && m.readOnly:
+		case isProgram(first) && m.readOnly:
 			c.with("mode", word("0o555"))
-		case first.Program:
+		case isProgram(first):
 			c.with("mode", word("0o755"))
 		}
 		if !m.readOnly {
@@ -23,22 +72,24 @@ func (im *importer) addConfigs(s *service, m mounted, found *Found) {
 		}
 		s.lists["configs"] = append(s.lists["configs"], part{value: c, at: im.place(m.at)})
 	}
-	if !m.readOnly {
-		im.note(m.at, "each task gets its own copy of %s, and what it writes there is lost when it is replaced: "+
-			"add :ro, or use a volume", m.value)
-	}
 	for _, f := range found.Files {
 		im.addFile(f, m.at)
 	}
-	switch first, dir := found.Files[0], path.Clean(im.atHome(m.path)); {
+	first, dir := found.Files[0], path.Clean(im.atHome(m.path))
+	target := func(f File) string {
+		return path.Join(plainText(im, m.target), strings.TrimPrefix(path.Clean(f.Path), dir))
+	}
+	isCovered := func(f File) bool { return im.storage().targets[mountPlace{m.place.service, target(f)}] }
+	switch {
 	case !found.Dir:
 		add("file", inBundle(first.Path), m.target, first)
-	case len(found.Files) > 1 && alike(found.Files):
+	case len(found.Files) > 1 && alike(found.Files) && !slices.ContainsFunc(found.Files, isCovered):
 		add("dir", inBundle(dir), m.target, first)
 	default:
 		for _, f := range found.Files {
-			below := strings.TrimPrefix(path.Clean(f.Path), dir)
-			add("file", inBundle(f.Path), text(path.Join(plainText(im, m.target), below)), f)
+			if !isCovered(f) { // by another mount
+				add("file", inBundle(f.Path), text(target(f)), f)
+			}
 		}
 	}
 }
@@ -60,8 +111,10 @@ func inBundle(file string) string {
 
 // alike reports whether all files are programs, or none is.
 func alike(files []File) bool {
-	return !slices.ContainsFunc(files, func(f File) bool { return f.Program != files[0].Program })
+	return !slices.ContainsFunc(files, func(f File) bool { return isProgram(f) != isProgram(files[0]) })
 }
+
+func isProgram(f File) bool { return f.Mode&0o111 != 0 }
 
 // nameOf returns the last part of a path, and as many of those before it as no other path has. The result depends on
 // the order of the calls, so it is only for configs, whose content a release has itself.

@@ -7,6 +7,7 @@ package compose
 
 import (
 	"fmt"
+	"io/fs"
 	"strings"
 )
 
@@ -44,13 +45,22 @@ type Found struct {
 	More  bool   // the folder has more than a playbook should have
 	// TooLarge is set for a file that was not read because of its size, and says so. It counts as a folder with More.
 	TooLarge error
+	// Tree is nil for a file, and for a folder that has too much or no file.
+	Tree *Tree
+}
+
+// Tree is all that a folder has. Found.Files only has its content: it follows links, and leaves out Git's placeholders.
+type Tree struct {
+	Files   []File
+	Links   map[string]string      // their targets, by path from the folder
+	Folders map[string]fs.FileMode // their permissions, likewise; the folder itself is "."
 }
 
 // File is a file of the project.
 type File struct {
 	Path    string // from the project's folder
 	Content []byte
-	Program bool // it may be executed
+	Mode    fs.FileMode // its permissions
 }
 
 // Separator joins the keys of a path in Project.Places. Keys may contain dots.

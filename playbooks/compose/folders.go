@@ -15,15 +15,21 @@ func (im *importer) local(s *service, m mounted) {
 	d := im.storage().folders[m.path]
 	found, was := im.found(d), im.storage().before[m.place]
 	im.notePassed(d, m.at)
-	switch kind := im.kindOf(d, m, was); {
+	switch kind := im.kindOf(s, d, m, was); {
 	case kind == asVolume:
 		name := im.volumeOf(d, m.at)
-		im.noteVolume(d, m, name)
+		volume := im.unnamedVolume(name, m)
+		if im.startsWithFiles(d) {
+			volume = im.filledVolume(d, m)
+		} else {
+			im.noteVolume(d, m, name)
+		}
+		im.noteHidden(d, m, name)
 		im.noteChange(m, name)
-		im.addMount(s, m, fn("mount", im.unnamedVolume(name, m), m.target))
+		im.addMount(s, m, fn("mount", volume, m.target))
 	case kind == asConfigs:
 		im.noteChange(m, "")
-		im.addConfigs(s, m, found)
+		im.addConfigs(s, d, m)
 	case found == nil && isSettings(m.path) && was == nil:
 		im.missing(m.at, m.value, fmt.Sprintf("create it, and add config(%q, file = %q, path = %q)", path.Base(m.path),
 			m.path, plainText(im, m.target)))
@@ -41,18 +47,18 @@ const (
 	asConfigs
 )
 
-// kindOf decides what a mount of a project's path becomes. was is the mount in its place in the deployed stack, or nil.
-// What is on the disk only counts for a path that the cluster knows nothing about.
-func (im *importer) kindOf(d *store, m mounted, was *api.Mount) mountKind {
+// releasedKind is kindOf without the corrections of folderKind. What is on the disk only counts for a path that the
+// cluster knows nothing about.
+func (im *importer) releasedKind(d *store, m mounted, was *api.Mount) mountKind {
 	found := im.found(d)
 	fits := found != nil && len(found.Files) > 0 && !found.More && d.path != "."
 	switch {
 	case im.isBindOf(was, d):
 		return asBind
-	case d.kept:
-		return asVolume
 	case fits && was == nil && im.storage().hadConfigs(m.place):
 		return asConfigs
+	case d.kept:
+		return asVolume
 	case d.bound:
 		return asBind
 	case !m.readOnly || d.written:
@@ -117,6 +123,10 @@ func (im *importer) noteVolume(d *store, m mounted, name string) {
 	default:
 		im.note(m.at, "the volume %s replaces the folder %s", name, m.value)
 	}
+}
+
+// noteHidden notes the folders in or around one that a volume replaces, whose mounts no longer share its files.
+func (im *importer) noteHidden(d *store, m mounted, name string) {
 	for _, outer := range outerPaths(d.path) {
 		if im.storage().folders[outer] != nil {
 			im.note(m.at, "the volume %s is not visible in the mounts of %s", name, shownPath(outer))

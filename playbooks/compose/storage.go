@@ -217,7 +217,7 @@ func (im *importer) volume(name string) node {
 				c.with("driver", text(driver))
 			}
 		case "driver_opts":
-			c.with("options", im.dict(here, v))
+			c.with("options", im.driverOptions(here, definition, v))
 		case "external", "name":
 		default:
 			im.forgotten(here, v)
@@ -281,24 +281,6 @@ func (im *importer) dict(at []string, v any) node {
 		return nil
 	}
 	return d
-}
-
-// tmpfs reads PATH or PATH:OPTIONS.
-func (im *importer) tmpfs(s *service, at []string, v any) {
-	for _, x := range listOf(v) {
-		target, options, _ := strings.Cut(string(scalar(x)), ":")
-		c := fn("tmpfs", text(target))
-		for _, o := range strings.Split(options, ",") {
-			if value, ok := strings.CutPrefix(o, "size="); ok {
-				c.with("size", im.size(at, text(value)))
-			} else if value, ok := strings.CutPrefix(o, "mode="); ok {
-				c.with("mode", im.mode(at, text(value), 0o7777))
-			} else if o != "" && o != "rw" {
-				im.note(at, "tmpfs has no option %s", o)
-			}
-		}
-		s.lists["mounts"] = append(s.lists["mounts"], part{value: c, at: im.place(at)})
-	}
 }
 
 // externalTemplate reports whether the project says that volumes whose name has a template exist already.

@@ -37,7 +37,7 @@ func open(dir, path string) *compose.Found {
 		}
 		return &compose.Found{Files: []compose.File{f}}
 	}
-	found := &compose.Found{Dir: true}
+	found := &compose.Found{Dir: true, Tree: readTree(full, path)}
 	err = filepath.WalkDir(full, func(at string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -45,7 +45,7 @@ func open(dir, path string) *compose.Found {
 		if len(found.Files) == maxFiles {
 			return errTooMany
 		}
-		if d.Name() == ".gitkeep" || d.Name() == ".gitignore" {
+		if isPlaceholder(d.Name()) {
 			return nil
 		}
 		rel, err := filepath.Rel(full, at)
@@ -72,5 +72,5 @@ func read(full, path string) (f compose.File, ok bool) {
 		return f, false
 	}
 	content, err := os.ReadFile(full)
-	return compose.File{Path: path, Content: content, Program: info.Mode()&0o111 != 0}, err == nil
+	return compose.File{Path: path, Content: content, Mode: info.Mode().Perm()}, err == nil
 }

@@ -1,0 +1,102 @@
+package compose_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+	"orch/playbooks/compose"
+)
+
+func (d disk) chmod(t *testing.T, modes map[string]os.FileMode) {
+	for name, mode := range modes {
+		require.NoError(t, os.Chmod(filepath.Join(string(d), name), mode))
+	}
+}
+
+// listing describes files by their paths.
+func listing(files []*api.FileRef) map[string]string {
+	all := map[string]string{}
+	for _, f := range files {
+		switch all[f.Path] = fmt.Sprintf("%o%s", f.Mode, f.Folder); {
+		case f.IsLink:
+			all[f.Path] = "link"
+		case f.IsFolder:
+			all[f.Path] = "folder"
+		}
+	}
+	return all
+}
+
+func TestAReadOnlyFolderIsWhole(t *testing.T) {
+	d := newDisk(t, "site/key", "site/.hidden", "site/sub/run", "other", "one")
+	require.NoError(t, os.Mkdir(string(d)+"/site/empty", 0o755))
+	for link, target := range map[string]string{"in": "key", "dir": "sub", "out": "../other", "gone": "/nowhere"} {
+		require.NoError(t, os.Symlink(target, string(d)+"/site/"+link))
+	}
+	d.chmod(t, map[string]os.FileMode{"site/key": 0o600, "site/sub/run": 0o755, "one": 0o640})
+	const service = "a: ./site:/s:ro, ./one:/s/key:ro"
+	got := d.run(t, compose.Target{}, "a: ./site:/s:ro, ./one:/one:ro")
+	require.Equal(t, map[string]string{
+		"/s/key": "600/s", "/s/.hidden": "644/s", "/s/sub/run": "755/s", "/s/out": "644/s", "/one": "640",
+		"/s/in": "link", "/s/dir": "link", "/s/gone": "link", "/s/empty": "folder",
+	}, listing(got.stack.Services[0].Task.Configs))
+	require.Contains(t, got.notes, "only the user that the container starts as can read ./site/key")
+
+	require.Equal(t, "config one", d.run(t, compose.Target{OldEngines: true}, "a: ./site/sub:/s:ro, ./one:/s/run:ro").
+		at["a:/s/run"])
+
+	laptop := d.run(t, compose.Target{}, service).stack.Services[0].Task.Configs
+	d.chmod(t, map[string]os.FileMode{"site": 0o777, "site/.hidden": 0o666, "site/sub/run": 0o774, "other": 0o664})
+	require.Equal(t, listing(laptop), listing(d.run(t, compose.Target{}, service).stack.Services[0].Task.Configs))
+}
+
+func TestAWritableFolderBecomesAVolumeWithItsFiles(t *testing.T) {
+	d := newDisk(t, "config/a.yaml")
+	lines := []string{"a: ./config:/c", "b: ./config:/c:ro"}
+	first := d.run(t, compose.Target{}, lines...)
+	require.Equal(t, map[string]string{"a:/c": "volume config", "b:/c": "volume config ro"}, first.at)
+	require.Equal(t, map[string]string{"a.yaml": "644"}, listing(first.stack.Volumes[0].Files))
+	require.Contains(t, first.notes, "add :ro")
+
+	kept := map[string][]string{"config": {"a", "b"}}
+	again := d.run(t, compose.Target{Stack: first.stack, Volumes: kept}, lines...)
+	require.Equal(t, first.at, again.at)
+	require.Len(t, again.stack.Volumes[0].Files, 1)
+
+	// The advice works, and lasts although the volume is kept, even without the stack.
+	for _, stack := range []*api.StackSpec{first.stack, nil} {
+		for range 2 {
+			got := d.run(t, compose.Target{Stack: stack, Volumes: kept}, "a: ./config:/c:ro")
+			require.Equal(t, map[string]string{"a:/c/a.yaml": "config config/a.yaml"}, got.at)
+			stack = got.stack
+		}
+	}
+}
+
+func TestAServiceKeepsItsCopiesOfAFolderUntilItChanges(t *testing.T) {
+	d := newDisk(t, "config/a.yaml")
+	lines := []string{"a: ./config:/c", "b: ./config:/c"}
+	target := compose.Target{Stack: d.run(t, compose.Target{OldEngines: true}, lines...).stack, Released: []string{"a"}}
+	for range 2 {
+		got := d.run(t, target, lines...)
+		require.Equal(t, map[string]string{"a:/c/a.yaml": "config config/a.yaml rw", "b:/c": "volume config"}, got.at)
+		require.Contains(t, got.notes, "is lost when it is replaced, as an earlier version")
+		target.Stack = got.stack
+	}
+}
+
+func TestARelativeDeviceIsInTheProject(t *testing.T) {
+	d := newDisk(t)
+	for options, want := range map[string]string{
+		`{o: "bind,rw", device: ./store}`: string(d) + "/store", "{o: bind, device: /store}": "/store",
+		"{type: tmpfs, device: tmpfs}": "tmpfs",
+	} {
+		got := d.run(t, compose.Target{}, "a: store:/d", "volumes: {store: {driver_opts: "+options+"}}")
+		require.Equal(t, want, got.stack.Volumes[0].Options["device"])
+	}
+}

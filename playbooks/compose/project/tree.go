@@ -1,0 +1,54 @@
+package project
+
+import (
+	"os"
+	"path/filepath"
+
+	"orch/playbooks/compose"
+)
+
+// maxEntries is how many files, links and subfolders a folder that becomes configs may have in all.
+const maxEntries = 256
+
+// readTree returns all that is in a folder, or nil if that is too much, can't be read, or includes no file.
+func readTree(full, path string) *compose.Tree {
+	tree, entries, files := &compose.Tree{Links: map[string]string{}, Folders: map[string]os.FileMode{}}, 0, 0
+	err := filepath.WalkDir(full, func(at string, d os.DirEntry, err error) error {
+		if entries++; err != nil || entries > maxEntries+1 {
+			return errTooMany
+		}
+		rel, err := filepath.Rel(full, at)
+		if err != nil {
+			return err
+		}
+		if d.IsDir() {
+			info, err := d.Info()
+			if err == nil {
+				tree.Folders[filepath.ToSlash(rel)] = info.Mode().Perm()
+			}
+			return err
+		}
+		f, isRead := read(at, filepath.ToSlash(filepath.Join(path, rel)))
+		// A link that leads out of the folder to a file stands for that file, which a task wouldn't find otherwise.
+		if target, err := os.Readlink(at); err == nil && rel != "." &&
+			(!isRead || !filepath.IsAbs(target) && filepath.IsLocal(filepath.Join(filepath.Dir(rel), target))) {
+			tree.Links[filepath.ToSlash(rel)] = target
+			return nil
+		}
+		if !isPlaceholder(d.Name()) {
+			files++
+		}
+		if !isRead || files > maxFiles {
+			return errTooMany
+		}
+		tree.Files = append(tree.Files, f)
+		return nil
+	})
+	if err != nil || files == 0 {
+		return nil
+	}
+	return tree
+}
+
+// isPlaceholder reports whether a file may only be there so that Git keeps its folder.
+func isPlaceholder(name string) bool { return name == ".gitkeep" || name == ".gitignore" }
