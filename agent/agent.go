@@ -130,7 +130,8 @@ func New(cfg Config) (*Agent, error) {
 	a.worker = worker.New(worker.Config{
 		Cluster: cfg.Cluster, Runtimes: []worker.Runtime{a.docker, a.process}, Checks: checks, Volumes: a.volumes,
 		Local: a.local, ServiceAddress: a.plane.Inside, AccessLog: a.plane.AccessLog, Logger: cfg.Logger,
-		Watchdog: newWatchdog(cfg), Archive: a.archive, DeadlineDir: filepath.Join(cfg.Dir, "deadlines"),
+		FreePorts: a.plane.FreePorts,
+		Watchdog:  newWatchdog(cfg), Archive: a.archive, DeadlineDir: filepath.Join(cfg.Dir, "deadlines"),
 	})
 	a.cleaner.Docker, a.cleaner.Tasks = a.docker, a.worker
 	a.plane.Autoscaled = a.keep

@@ -123,6 +123,9 @@ var portFunc = &Func{
 		{Name: "host_ip", Kind: textKind, Default: "None", Doc: "Address to listen on; None means all addresses."},
 		{Name: "proxy_protocol", Kind: boolKind, Default: "False",
 			Doc: "Send the client's address to the task with version 2 of the PROXY protocol. Only for tcp."},
+		{Name: "keep_client_address", Kind: boolKind, Default: "False",
+			Doc: "Connect to the task from the client's IPv4 address instead of the network's gateway. Clients whose " +
+				"address can't be kept appear as 192.0.0.8. Only for tcp and udp."},
 		{Name: "name", Kind: textKind, Default: "None",
 			Doc: `Name for SRV lookups: "metrics" resolves as _metrics._tcp.SERVICE.`},
 	},
@@ -131,7 +134,7 @@ var portFunc = &Func{
 		p := &api.PortSpec{
 			Target: uint32(c.int("target")), Publish: uint32(c.int("publish")), Protocol: c.str("protocol"),
 			Mode: c.str("mode"), HostIp: c.str("host_ip"), ProxyProtocol: c.bool("proxy_protocol"),
-			Name: c.str("name"), Origin: c.origin(),
+			KeepClientAddress: c.bool("keep_client_address"), Name: c.str("name"), Origin: c.origin(),
 		}
 		if p.HostIp != "" {
 			if _, err := netip.ParseAddr(p.HostIp); err != nil {
@@ -149,6 +152,15 @@ var portFunc = &Func{
 		case p.Mode == api.PortHost:
 			c.errorf("proxy_protocol",
 				`proxy_protocol is for mode "ingress"; in mode "host" the task sees its clients' addresses itself`)
+		}
+		switch {
+		case !p.KeepClientAddress:
+		case p.Protocol == api.ProtocolHTTP:
+			c.errorf("keep_client_address",
+				`keep_client_address is for protocols "tcp" and "udp"; tasks behind "http" get X-Forwarded-For`)
+		case p.Mode == api.PortHost:
+			c.errorf("keep_client_address",
+				`keep_client_address is for mode "ingress"; in mode "host" the task sees its clients' addresses itself`)
 		}
 		v := c.made("port", fmt.Sprint(p.Target), p, nil)
 		if p.Publish > 0 && !c.has("publish") {

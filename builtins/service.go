@@ -1,6 +1,8 @@
 package builtins
 
 import (
+	"slices"
+
 	"go.starlark.net/starlark"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -310,6 +312,10 @@ func (c *call) servicePart(s *api.ServiceSpec) {
 	}
 	if s.Restart = specOf[*api.RestartPolicy](c, "restart"); s.Restart == nil {
 		s.Restart = defaultRestart
+	}
+	sharesNetwork := t.Runtime == api.RuntimeProcess || slices.Contains(t.Networks, "host")
+	if sharesNetwork && slices.ContainsFunc(s.Ports, (*api.PortSpec).GetKeepClientAddress) {
+		c.errorf("ports", `keep_client_address needs a container with a network of its own: use mode = "host" instead`)
 	}
 	t.HostPorts = hostPorts(t.Runtime, s.Ports)
 	s.Update = c.rolloutOf("update", s)

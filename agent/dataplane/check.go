@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"orch/agent/dataplane/transparent"
 	"orch/agent/dataplane/wireguard"
 	"orch/engine/api"
 )
@@ -130,8 +131,13 @@ func (p *Plane) inspect(ctx context.Context, found report) (refused []string) {
 		found("", "ports", fmt.Errorf("%s is closed: %s: stop the program that uses the port, or publish another",
 			api.PortText(p), p.Why), "")
 	}
-	if len(closed) == 0 {
-		found("", "ports", nil, "listening on all published ports")
+	unrouted, err := p.Ports()
+	if len(closed) == 0 || err != nil {
+		found("", "ports", err, "listening on all published ports")
+	}
+	for _, task := range unrouted {
+		found("", "ports", nil, fmt.Sprintf("%s sees its clients as %s: its default route doesn't lead through this "+
+			"host, or it is on a LAN", task, transparent.StandIn))
 	}
 	if p.networks != nil {
 		var err error

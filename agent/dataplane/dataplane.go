@@ -7,6 +7,7 @@
 //	ingress      published ports
 //	accesslog    the log of the requests that routes took
 //	relay        connections to tasks on other nodes
+//	transparent  connections from the addresses of clients
 //	dns          names of services and tasks
 //	vip          virtual addresses of services
 //	overlay      cross-host networks (VXLAN)
@@ -213,7 +214,7 @@ func (p *Plane) Describe(f *api.NodeFacts) {
 func (p *Plane) End(ctx context.Context) error {
 	err := p.proxy.End(ctx)
 	if p.networks != nil {
-		err = errors.Join(err, p.networks.admission.Remove())
+		err = errors.Join(err, p.networks.admission.Remove(), p.networks.firewall.ResetPorts())
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"orch/agent/dataplane/endpoints"
 	"orch/agent/dataplane/firewall"
 	"orch/agent/dataplane/overlay"
+	"orch/agent/dataplane/transparent"
 	"orch/agent/dataplane/vip"
 	"orch/agent/dataplane/wireguard"
 	"orch/engine/api"
@@ -73,6 +74,8 @@ func (n *Networks) release() {
 // connect makes a controller apply the endpoint table here, too.
 func (n *Networks) connect(c *endpoints.Controller) {
 	c.Virtual, c.Firewall, c.Admitter = n.virtual, n.firewall, n.admission
+	c.Redirector = n.firewall
+	c.Replies = &endpoints.Replies{Route: n.firewall.RouteReplies, FindPath: transparent.FindPath}
 	if n.overlay != nil {
 		c.Overlay = n.overlay
 	}
@@ -84,6 +87,9 @@ func (n *Networks) Bridge(vni uint32) string { return overlay.Bridge(vni) }
 // Attach implements docker.Plane.
 func (n *Networks) Attach(t *api.TaskNetwork) error {
 	n.claim(overlay.Bridge(t.Vni))
+	if err := n.firewall.AttachGateway(api.Gateway(t.Subnet)); err != nil {
+		return err
+	}
 	if t.Spec.GetInternal() {
 		if err := n.firewall.Attach(&api.InternalNetwork{Vni: t.Vni, Gateway: api.Gateway(t.Subnet)}); err != nil {
 			return err

@@ -100,6 +100,9 @@ func (a *actor) start(running, ctx context.Context) {
 			return
 		}
 	}
+	if a.w.FreePorts != nil {
+		a.w.FreePorts(ctx, t.Spec.GetHostPorts())
+	}
 	if !a.isOnlyWriter(ctx) || !a.sidecars.start(ctx) || !a.admit(ctx, &t, true) {
 		return
 	}

@@ -52,6 +52,8 @@ type Config struct {
 	// ServiceAddress, if set, returns the address at which processes of this node
 	// reach a port of a service.
 	ServiceAddress func(service string, port uint32) (address string, ok bool)
+	// FreePorts, if set, is called before a task starts that listens on ports of the host.
+	FreePorts func(context.Context, []*api.HostPort)
 	// AccessLog, if set, passes the requests that routes took on this node to emit. of is the id of a stack or a
 	// service.
 	AccessLog func(ctx context.Context, of string, opt task.LogOptions, emit func(task.Line) error) error

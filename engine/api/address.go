@@ -37,3 +37,12 @@ func HardwareAddress(ip net.IP) net.HardwareAddr {
 	}
 	return net.HardwareAddr{0x02, 0x42, ip[0], ip[1], ip[2], ip[3]}
 }
+
+// Tasks send their DNS queries to DNSPort of their gateway. On a node where a service needs that port, they are
+// redirected to SpareDNSPort, which is among the ports that firewalls have to admit from tasks anyway.
+const DNSPort, SpareDNSPort = 53, 20053
+
+// SpareDNSPorts returns SpareDNSPort for both protocols.
+func SpareDNSPorts() []*OpenPort {
+	return []*OpenPort{{Port: SpareDNSPort}, {Port: SpareDNSPort, Udp: true}}
+}

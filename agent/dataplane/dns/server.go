@@ -16,6 +16,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -56,7 +57,8 @@ type Server struct {
 	gateways  map[string]string          // network by address
 	clients   map[string]*api.NameClient // by address
 	news      chan struct{}              // closed by the next call of Names
-	listening map[string]*listener       // by address
+	ports     []uint32                   // see ListenOn
+	listening map[string]*listener       // by address and port
 	upstream  upstream                   // the host's resolvers
 	own       map[string]*upstream       // of clients that have their own, by resolversOf
 }
@@ -65,6 +67,7 @@ type Server struct {
 type listener struct {
 	cancel context.CancelFunc
 	tried  chan struct{} // closed once it listens, or has failed to
+	ended  chan struct{} // closed once its sockets are
 }
 
 // Start makes the server listen before it returns; Run must follow.
@@ -122,45 +125,93 @@ func (s *Server) replace(n *api.Names) (tried []chan struct{}) {
 	return tried
 }
 
+// ListenOn replaces the ports of the server; without any, it listens on 53. It returns once it has tried to listen on
+// new ports, and has left the others.
+func (s *Server) ListenOn(ports []uint32) {
+	s.mu.Lock()
+	if slices.Equal(s.ports, ports) {
+		s.mu.Unlock()
+		return
+	}
+	s.ports = ports
+	done := s.listen()
+	for _, l := range s.listening {
+		done = append(done, l.tried)
+	}
+	s.mu.Unlock()
+	for _, c := range done {
+		<-c
+	}
+}
+
+// IsGateway reports whether the server answers on an address.
+func (s *Server) IsGateway(address netip.Addr) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, is := s.gateways[address.Unmap().String()]
+	return is
+}
+
+// addresses returns the gateways by the addresses and ports to listen on; s.mu is held.
+func (s *Server) addresses() map[string]string {
+	all := map[string]string{}
+	for gateway := range s.gateways {
+		if len(s.ports) == 0 {
+			all[net.JoinHostPort(gateway, port)] = gateway
+		}
+		for _, p := range s.ports {
+			all[net.JoinHostPort(gateway, strconv.Itoa(int(p)))] = gateway
+		}
+	}
+	return all
+}
+
 func resolversOf(c *api.NameClient) string { return strings.Join(c.GetResolvers(), " ") }
 
-// listen starts and stops listeners to match the zones; s.mu is held.
-func (s *Server) listen() {
+// listen starts and stops listeners to match the zones. It returns a channel for each one that it stops, which is closed
+// once it has; s.mu is held.
+func (s *Server) listen() (ended []chan struct{}) {
 	if s.ctx == nil {
-		return
+		return nil
 	}
 	if s.listening == nil {
 		s.listening = map[string]*listener{}
 	}
-	for gateway := range s.gateways {
-		if s.listening[gateway] != nil {
+	wanted := s.addresses()
+	for address, gateway := range wanted {
+		if s.listening[address] != nil {
 			continue
 		}
 		ctx, cancel := context.WithCancel(s.ctx)
-		l := &listener{cancel, make(chan struct{})}
-		s.listening[gateway] = l
-		s.work.Go(func() { s.serve(ctx, gateway, sync.OnceFunc(func() { close(l.tried) })) })
+		l := &listener{cancel, make(chan struct{}), make(chan struct{})}
+		s.listening[address] = l
+		s.work.Go(func() {
+			defer close(l.ended)
+			s.serve(ctx, address, gateway, sync.OnceFunc(func() { close(l.tried) }))
+		})
 	}
-	for gateway, l := range s.listening {
-		if _, wanted := s.gateways[gateway]; !wanted {
+	for address, l := range s.listening {
+		if _, is := wanted[address]; !is {
 			l.cancel()
-			delete(s.listening, gateway)
+			delete(s.listening, address)
+			ended = append(ended, l.ended)
 		}
 	}
+	return ended
 }
 
 // serve answers on one address by UDP and TCP until ctx ends. It calls tried once it
 // listens, or has failed to.
-func (s *Server) serve(ctx context.Context, gateway string, tried func()) {
+func (s *Server) serve(ctx context.Context, address, gateway string, tried func()) {
 	logged := false
 	defer tried()
 	for ctx.Err() == nil {
-		err := s.answerOn(ctx, net.JoinHostPort(gateway, port), gateway, tried)
+		err := s.answerOn(ctx, address, gateway, tried)
 		tried()
 		if err != nil && ctx.Err() == nil {
 			if !logged {
 				logged = true
-				s.Logger.Error("cannot answer DNS queries of tasks; retrying", "address", gateway, "error", err)
+				s.Logger.Error("cannot answer DNS queries of tasks; retrying", "address", address, "error", err)
 			}
 			wake.Sleep(ctx, again)
 		}
@@ -310,13 +361,13 @@ func (s *Server) Retire() {
 // Check queries each of the server's own addresses and returns how many answer.
 func (s *Server) Check(ctx context.Context) (n int, err error) {
 	s.mu.Lock()
-	gateways := slices.Sorted(maps.Keys(s.gateways))
+	addresses := slices.Sorted(maps.Keys(s.addresses()))
 	s.mu.Unlock()
-	for _, g := range gateways {
+	for _, g := range addresses {
 		q := new(dns.Msg).SetQuestion("orch-check.", dns.TypeSOA)
 		ctx, cancel := context.WithTimeout(ctx, askFor)
 		c := dns.Client{Timeout: askFor}
-		if _, _, err := c.ExchangeContext(ctx, q, net.JoinHostPort(g, port)); err != nil {
+		if _, _, err := c.ExchangeContext(ctx, q, g); err != nil {
 			cancel()
 			return n, fmt.Errorf("no answer on %s: %w", g, err)
 		}

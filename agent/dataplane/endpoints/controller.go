@@ -3,11 +3,13 @@ package endpoints
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"orch/agent/dataplane/nat"
@@ -52,6 +54,9 @@ type Controller struct {
 	Virtual  Virtualizer
 	Firewall Firewall
 	Admitter Admitter
+	// Redirector frees port 53, and Replies lets ports keep their clients' addresses; nil, like the above.
+	Redirector Redirector
+	Replies    *Replies
 	// Autoscaled, if set, gets the stacks whose networks services with autoscale need, for each table that is applied.
 	Autoscaled func(stacks map[string]bool)
 	// PortsFile persists the ports of services inside this host; "": they aren't persisted.
@@ -64,12 +69,17 @@ type Controller struct {
 
 	presenceChanged wake.Signal
 
+	taskNeedsDNSPort, isDNSPortFree atomic.Bool
+
 	mu       sync.Mutex
 	table    table
 	local    map[string]Local
 	applied  uint64 // epoch of the table in effect
 	followed *api.Followed
 	inside   *insides
+
+	paths       map[string]taskPath // of transparent targets, by task; only Run changes it
+	portsFailed error               // see Ports
 
 	// Only Run uses these:
 	logged  string // why the newest table isn't in effect
@@ -126,7 +136,7 @@ func (p *Controller) apply(ctx context.Context) (complete bool) {
 		namespaces = p.table.namespaces(p.Node, p.local, p.ports())
 	}
 	inbound := p.table.inbound(p.Node, inside, len(overlay.GetPeers()) > 0)
-	stacks := p.table.autoscaledStacks()
+	stacks, gateways, local := p.table.autoscaledStacks(), p.table.gateways(), p.local
 	p.mu.Unlock()
 	if p.Autoscaled != nil {
 		p.Autoscaled(stacks)
@@ -134,13 +144,21 @@ func (p *Controller) apply(ctx context.Context) (complete bool) {
 	if p.Firewall != nil {
 		p.Firewall.Internal(internal)
 	}
+	movesDNS := p.usesSpareDNSPort(published)
+	if movesDNS {
+		admitSpareDNSPort(inbound)
+	}
 	if p.Admitter != nil {
 		p.Admitter.Admit(inbound)
 	}
+	unprepared := p.routeReplies(published, local)
+	if movesDNS {
+		unprepared = errors.Join(unprepared, p.moveDNS(published, gateways))
+	}
+	complete = p.reportPorts(unprepared)
 	failed := p.Proxy.Publish(published)
-	complete = true
 	if p.Overlay != nil {
-		complete = p.resolve(ctx, overlay)
+		complete = p.resolve(ctx, overlay) && complete
 		p.Overlay.Overlay(overlay)
 	}
 	var settled map[string]bool
@@ -167,6 +185,18 @@ func (p *Controller) apply(ctx context.Context) (complete bool) {
 	p.mu.Unlock()
 	p.Ended()
 	return complete
+}
+
+// reportPorts is like report, for the rules that published ports need. It keeps the error for Ports.
+func (p *Controller) reportPorts(err error) (ok bool) {
+	p.mu.Lock()
+	before := p.portsFailed
+	p.portsFailed = err
+	p.mu.Unlock()
+	if err != nil && (before == nil || before.Error() != err.Error()) {
+		cmp.Or(p.Logger, slog.Default()).Error("cannot prepare this host for published ports; retrying", "error", err)
+	}
+	return err == nil
 }
 
 // resolve replaces the names of hosts by their addresses. It returns false if some could not be resolved.

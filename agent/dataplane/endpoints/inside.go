@@ -72,7 +72,7 @@ func (i *insides) port(key string) uint32 {
 	start := h.Sum32()
 	for n := range uint32(manyInside) {
 		p := firstInside + (start+n)%manyInside
-		if !taken[p] && free(p) {
+		if !taken[p] && p != api.SpareDNSPort && free(p) {
 			i.ports[key] = p
 			i.save()
 			return p

@@ -118,6 +118,9 @@ func (t *table) routes(node string, local map[string]Local) []*api.Route {
 				MirrorPercent: s.MirrorPercent, MirrorMethods: s.MirrorMethods,
 				Targets: t.publishedTargets(id, byService[id], p, node, local),
 			}
+			for _, target := range r.Targets {
+				target.Transparent = p.KeepClientAddress
+			}
 			if p.Protocol != api.ProtocolUDP {
 				r.Autoscaled = autoscaled(s)
 			}
@@ -219,6 +222,9 @@ func (t *table) published(node string, local map[string]Local) *api.Published {
 		for _, p := range t.services[e.ServiceId].GetPorts() {
 			if address := t.address(e, p.Target, local); address != "" {
 				task := &api.RelayTask{TaskId: e.TaskId, Port: p.Target, Address: address}
+				if keepsClientAddress(t.services[e.ServiceId], p.Target) {
+					task.Transparent = &api.Target{TaskId: e.TaskId, Port: p.Target, Address: address, Transparent: true}
+				}
 				all.Reachable = append(all.Reachable, task)
 			}
 		}

@@ -3,19 +3,23 @@
 // Firewall isolates internal networks from this host, and admits frames of encrypted
 // networks only from the mesh. Its rules are one nftables table in the host's network
 // namespace, which Docker neither reads nor removes. They work beside all other rules, as
-// they only drop.
+// they only drop. The table also marks the replies on transparent connections, and redirects DNS queries while a service
+// has port 53.
 //
 // A packet has to pass every table, so no rule in that one can override the host's own firewall.
 // Admission therefore adds what orch needs to that firewall: to iptables, which ufw uses, and to firewalld.
 package firewall
 
 import (
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 
+	"orch/agent/dataplane/transparent"
 	"orch/engine/api"
 )
 
@@ -33,6 +37,11 @@ type Firewall struct {
 	limits   map[string]elements             // the sets that confine has filled; nil before its first call
 	written  map[string]elements             // the table as it was last written
 	logged   string                          // the last error logged
+
+	adopted         bool     // the following fields include what the previous agent process has written
+	routesReplies   bool     // see RouteReplies
+	hasRoutingRules bool     // for that
+	gateways        elements // see RedirectDNS; nil before its first call
 }
 
 // Only drops datagrams for a UDP port that don't come from a device.
@@ -109,9 +118,14 @@ func (f *Firewall) isConfining() bool {
 func (f *Firewall) Check() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.contents()) > 0 {
-		f.report(f.sync())
+	if len(f.contents()) == 0 {
+		return
 	}
+	err := f.sync()
+	if f.routesReplies {
+		err = errors.Join(err, f.addRoutingRules())
+	}
+	f.report(err)
 }
 
 // report logs an error unless the last one was the same; f.mu is held.
@@ -121,24 +135,46 @@ func (f *Firewall) report(err error) {
 		text = err.Error()
 	}
 	if text != f.logged && text != "" {
-		f.Logger.Error("internal networks are not isolated from this host; retrying", "error", err)
+		f.Logger.Error("cannot write the rules that isolate internal networks and serve published ports; retrying",
+			"error", err)
 	}
 	f.logged = text
 }
 
-// Remove removes the table.
+// ResetPorts ends RouteReplies and RedirectDNS.
+func (f *Firewall) ResetPorts() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.routesReplies && f.gateways == nil {
+		return nil
+	}
+	return f.resetPorts()
+}
+
+func (f *Firewall) resetPorts() error {
+	f.adopted, f.routesReplies, f.gateways = true, false, nil
+	return errors.Join(f.sync(), f.removeRoutingRules())
+}
+
+// Remove removes the table and the routing rules.
 func (f *Firewall) Remove() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.networks, f.attached, f.device, f.port = map[uint32]*api.InternalNetwork{}, nil, "", 0
 	f.limits = map[string]elements{}
-	return f.sync()
+	return f.resetPorts()
 }
 
 // sync writes the table unless it is up to date; f.mu is held.
 func (f *Firewall) sync() error {
-	want := f.contents()
 	there, err := read(f.Table)
+	if err == nil && !f.adopted {
+		f.adopted, f.routesReplies = true, f.routesReplies || len(there[marked]) > 0
+		if f.gateways == nil {
+			f.gateways = maps.Clone(there[redirected])
+		}
+	}
+	want := f.contents()
 	for set, keys := range there { // keep what the previous agent process wrote until this one knows better
 		if f.networks == nil || f.limits == nil && (set == confined || set == exposed) {
 			if want[set] == nil {
@@ -155,11 +191,14 @@ func (f *Firewall) sync() error {
 		f.written = nil
 		return fmt.Errorf("cannot write the host's nftables table %s: %w", f.Table, err)
 	}
+	if !equal(there[redirected], want[redirected]) {
+		f.forgetQueries()
+	}
 	return nil
 }
 
 // names are the ports of the DNS server, which is open to the tasks of every network.
-var names = []*api.OpenPort{{Port: 53}, {Port: 53, Udp: true}}
+var names = []*api.OpenPort{{Port: api.DNSPort}, {Port: api.DNSPort, Udp: true}}
 
 // contents returns the elements of the table's sets by set name; empty if no table is
 // needed.
@@ -167,6 +206,13 @@ func (f *Firewall) contents() map[string]elements {
 	all := map[string]elements{}
 	for set, keys := range f.limits {
 		all[set] = maps.Clone(keys)
+	}
+	if f.routesReplies {
+		all[marked] = elements{key(binary.NativeEndian.AppendUint32(nil, transparent.Mark)): true}
+	}
+	dns := names
+	if len(f.gateways) > 0 {
+		all[redirected], dns = maps.Clone(f.gateways), slices.Concat(names, api.SpareDNSPorts())
 	}
 	if f.port > 0 {
 		all[guarded] = elements{key(port(f.port)): true}
@@ -180,7 +226,7 @@ func (f *Firewall) contents() map[string]elements {
 			bridge := name(f.Bridge(vni))
 			all[internal][key(bridge)] = true
 			all[within][key(bridge, bridge)] = true
-			for _, p := range slices.Concat(names, n.Open) {
+			for _, p := range slices.Concat(dns, n.Open) {
 				all[open][key(bridge, address(n.Gateway), protocol(p.Udp), port(uint16(p.Port)))] = true
 			}
 		}

@@ -21,6 +21,10 @@ const (
 	open     = "open"     // bridge, and address, protocol and port of this host that its tasks may reach
 	confined = "confined" // the mesh's device, while firewalld admits everything from it
 	exposed  = "exposed"  // that device, and protocol and port of this host that other nodes may reach through it
+
+	// The chains for these only exist while they have elements:
+	marked     = "marked"     // the mark of transparent connections
+	redirected = "redirected" // gateways whose DNS server has left port 53
 )
 
 var types = map[string][]nftables.SetDatatype{
@@ -31,6 +35,9 @@ var types = map[string][]nftables.SetDatatype{
 	open:     {nftables.TypeIFName, nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService},
 	confined: {nftables.TypeIFName},
 	exposed:  {nftables.TypeIFName, nftables.TypeInetProto, nftables.TypeInetService},
+
+	marked:     {nftables.TypeMark},
+	redirected: {nftables.TypeIPAddr},
 }
 
 // elements holds a set's elements by key.
@@ -122,8 +129,8 @@ func write(table string, all map[string]elements) error {
 	sets := map[string]*nftables.Set{}
 	for i, n := range slices.Sorted(maps.Keys(types)) {
 		s := &nftables.Set{Table: t, Name: n, ID: uint32(i + 1), KeyType: types[n][0]}
-		if s.KeyType == nftables.TypeIFName {
-			s.KeyByteOrder = binaryutil.NativeEndian // else nft doesn't show the names
+		if s.KeyType == nftables.TypeIFName || s.KeyType == nftables.TypeMark {
+			s.KeyByteOrder = binaryutil.NativeEndian // else nft doesn't show them properly
 		}
 		if len(types[n]) > 1 {
 			s.KeyType, s.Concatenation = nftables.MustConcatSetType(types[n]...), true
@@ -154,6 +161,12 @@ func write(table string, all map[string]elements) error {
 		for _, r := range rules {
 			c.AddRule(&nftables.Rule{Table: t, Chain: hook, Exprs: slices.Concat(r...)})
 		}
+	}
+	if len(all[marked]) > 0 {
+		markReplies(c, t)
+	}
+	if len(all[redirected]) > 0 {
+		redirectQueries(c, t, sets[redirected])
 	}
 	return c.Flush()
 }

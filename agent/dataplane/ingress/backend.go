@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/agent/dataplane/pump"
+	"orch/agent/dataplane/transparent"
 	"orch/engine/api"
 )
 
@@ -40,6 +41,7 @@ type backend struct {
 	timeout  atomic.Int64          // of its rule, in nanoseconds; 0: none
 	dial     func(context.Context, *api.Target) (net.Conn, error)
 	pump     *pump.Pump
+	sources  *transparent.Sources
 	limits   Limits
 	ended    func()
 
@@ -273,7 +275,8 @@ func (b *backend) reach(ctx context.Context, t *api.Target) (net.Conn, error) {
 		if t.Udp {
 			network = "udp"
 		}
-		return (&net.Dialer{}).DialContext(ctx, network, t.Address)
+		client, _ := transparent.Client(ctx)
+		return transparent.Dial(ctx, network, t.Address, b.sources.Local(client, t))
 	}
 	return b.dial(ctx, t)
 }

@@ -37,6 +37,8 @@ type frontend struct {
 	tried    chan struct{} // closed once it listens, or has failed to
 	retired  atomic.Bool   // another process has taken over listening; open connections continue
 
+	isGateway func(netip.Addr) bool // of the publisher; nil unless the port is 53
+
 	// http, https:
 	certificates *certificates
 	proxies      *proxies

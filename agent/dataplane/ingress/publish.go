@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"sync"
@@ -22,6 +23,7 @@ import (
 	"orch/agent/dataplane/rules"
 	"orch/agent/dataplane/sockets"
 	"orch/agent/dataplane/tracing"
+	"orch/agent/dataplane/transparent"
 	"orch/engine/api"
 	"orch/internal/wake"
 )
@@ -46,6 +48,9 @@ type Publisher struct {
 	LogAccess func(*accesslog.Entry)
 	// Trace, if set, gets the sampled requests that rules with tracing take.
 	Trace func(*tracing.Span, *accesslog.Entry)
+	// IsGateway, if set, reports whether tasks send their DNS queries to an address. Port 53 isn't published there,
+	// even while the firewall doesn't redirect them.
+	IsGateway func(netip.Addr) bool
 	// Limits are those of protocol "http".
 	Limits Limits
 
@@ -55,6 +60,7 @@ type Publisher struct {
 	tickets      tickets
 	proxies      proxies
 	pump         pump.Pump
+	sources      transparent.Sources
 	draining     atomic.Bool
 	portals      portals
 
@@ -134,6 +140,9 @@ func (p *Publisher) publish(routes []*api.Route) (listening []*frontend) {
 				certificates: &p.certificates, proxies: &p.proxies, work: &p.work, portals: &p.portals,
 				logAccess: p.LogAccess, trace: p.Trace, limiters: &p.limiters, draining: &p.draining,
 			}
+			if r.Port == api.DNSPort {
+				f.isGateway = p.IsGateway
+			}
 			if f.secure() {
 				f.tls = newTLS(&p.certificates, &p.tickets)
 				f.tls.GetConfigForClient = f.forHello
@@ -178,7 +187,7 @@ func (p *Publisher) backend(r *api.Route) *backend {
 	p.created++
 	b := &backend{
 		name: fmt.Sprintf("%d.service", p.created), counters: &p.counters, dial: p.Dial, ended: p.Ended,
-		limits: p.Limits.orDefault(), pump: &p.pump, gauges: &p.gauges,
+		limits: p.Limits.orDefault(), pump: &p.pump, sources: &p.sources, gauges: &p.gauges,
 		counts: map[string]int{}, news: make(chan struct{}),
 	}
 	if r.Protocol == api.ProtocolUDP {
@@ -280,10 +289,7 @@ func heldBy(f *frontend) string {
 	if f.protocol == api.ProtocolUDP {
 		network = "udp"
 	}
-	if who := sockets.Holder(network, f.port); who != "" {
-		return " by " + who
-	}
-	return ""
+	return sockets.InUse(network, f.hostIP, f.port)
 }
 
 // setClosed records why a frontend can't listen, or "" if it listens.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"orch/agent/dataplane/pump"
+	"orch/agent/dataplane/transparent"
 	"orch/engine/api"
 )
 
@@ -19,7 +20,7 @@ import (
 func (f *frontend) serveTCP(ctx, conns context.Context, l *net.TCPListener) error {
 	defer l.Close()
 	return f.pump.Serve(ctx, l, func(client pump.Client) (r pump.Route) {
-		if !f.admits(client.From.Addr()) {
+		if !f.admits(client.From.Addr()) || f.isGateway != nil && f.isGateway(client.To().Addr()) {
 			return r
 		}
 		f.work.Add(1)
@@ -30,6 +31,7 @@ func (f *frontend) serveTCP(ctx, conns context.Context, l *net.TCPListener) erro
 		}
 		if at, err := netip.ParseAddrPort(c.target.Address); err == nil && at.Addr().Zone() == "" {
 			r.Server = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
+			r.Source = f.sources.Local(client.From.Addr(), c.target)
 		}
 		if f.sendsAddress() {
 			r.Header = proxyHeader(net.TCPAddrFromAddrPort(client.From), net.TCPAddrFromAddrPort(client.To()))
@@ -102,7 +104,7 @@ func (c *caller) serve(client net.Conn, from net.Addr, tried tries, start func(t
 	}()
 	defer client.Close()
 	defer context.AfterFunc(c.ctx, func() { client.Close() })()
-	server := c.connect(tried)
+	server := c.connect(addrPort(from).Addr(), tried)
 	if server == nil {
 		return
 	}
@@ -122,7 +124,7 @@ func (c *caller) serve(client net.Conn, from net.Addr, tried tries, start func(t
 }
 
 // connect connects to the reserved target, or else to another one. It waits while none is in rotation.
-func (c *caller) connect(tried tries) net.Conn {
+func (c *caller) connect(client netip.Addr, tried tries) net.Conn {
 	ctx, cancel := context.WithDeadline(c.ctx, c.start.Add(c.to.holdFor(hold)))
 	defer cancel()
 	for {
@@ -132,7 +134,7 @@ func (c *caller) connect(tried tries) net.Conn {
 			}
 		}
 		c.start = time.Now()
-		server, err := c.to.reach(ctx, c.target)
+		server, err := c.to.reach(onBehalfOf(ctx, client, c.target), c.target)
 		c.to.count(c.target, c.start, err != nil && ctx.Err() == nil, false)
 		if err == nil {
 			c.visit.answered()
@@ -141,6 +143,14 @@ func (c *caller) connect(tried tries) net.Conn {
 		tried[c.target.TaskId] = false
 		c.release()
 	}
+}
+
+// onBehalfOf returns the context for connecting a client to a target.
+func onBehalfOf(ctx context.Context, client netip.Addr, t *api.Target) context.Context {
+	if !t.Transparent {
+		return ctx
+	}
+	return transparent.WithClient(ctx, client)
 }
 
 // splice copies in both directions until both have ended, and counts the bytes to each side.

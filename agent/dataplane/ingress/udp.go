@@ -99,7 +99,7 @@ func (f *frontend) serveUDP(ctx context.Context, up func()) error {
 			}
 			return nil
 		}
-		if !f.admits(client.Addr()) {
+		if !f.admits(client.Addr()) || f.isGateway != nil && f.isGateway(at) {
 			continue
 		}
 		from := asker{client, at}
@@ -139,7 +139,7 @@ func (b *backend) newFlow(ctx context.Context, from asker) *flow {
 			return nil
 		}
 		tried[target.TaskId] = true
-		conn, err := b.reachByDatagrams(ctx, target)
+		conn, err := b.reachByDatagrams(onBehalfOf(ctx, from.client.Addr(), target), target)
 		if err != nil {
 			b.release(target)
 			continue

@@ -38,9 +38,10 @@ func changes(from, to *api.Published) *api.PublishRequest {
 			Full: true, Routes: to.Routes, Nodes: to.Nodes, Certificates: to.Certificates, Draining: to.Draining,
 			TrustedProxies: to.TrustedProxies, TicketKeysChanged: true, TicketKeys: to.TicketKeys,
 			ReachableChanged: true, Reachable: to.Reachable, ForwardedChanged: true, Forwarded: to.Forwarded,
+			DnsPorts: to.DnsPorts,
 		}
 	}
-	q := &api.PublishRequest{TrustedProxies: to.TrustedProxies, Draining: to.Draining}
+	q := &api.PublishRequest{TrustedProxies: to.TrustedProxies, Draining: to.Draining, DnsPorts: to.DnsPorts}
 	before := make(map[routeKey]*api.Route, len(from.Routes))
 	for _, r := range from.Routes {
 		before[keyOf(r)] = r
@@ -86,7 +87,7 @@ func changes(from, to *api.Published) *api.PublishRequest {
 func follow(from *api.Published, q *api.PublishRequest) *api.Published {
 	to := &api.Published{
 		Nodes: q.Nodes, Reachable: q.Reachable, Forwarded: q.Forwarded, TrustedProxies: q.TrustedProxies,
-		TicketKeys: q.TicketKeys, Draining: q.Draining,
+		TicketKeys: q.TicketKeys, Draining: q.Draining, DnsPorts: q.DnsPorts,
 	}
 	if from == nil || q.Full {
 		to.Routes, to.Certificates = q.Routes, q.Certificates

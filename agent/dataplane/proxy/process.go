@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -24,6 +25,7 @@ import (
 	"orch/agent/dataplane/relay"
 	"orch/agent/dataplane/sockets"
 	"orch/agent/dataplane/tracing"
+	"orch/agent/dataplane/transparent"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/internal/child"
@@ -69,6 +71,7 @@ type process struct {
 	remote    *relay.Client
 	relay     *relay.Server
 	meshRelay *forwarder
+	sources   transparent.Sources
 	end       context.CancelFunc
 
 	publishing sync.Mutex // serializes publish
@@ -77,7 +80,7 @@ type process struct {
 	ctx       context.Context
 	published *api.Published
 	nodes     map[string]string // addresses of their relays, by node id
-	tasks     map[taskPort]string
+	tasks     map[taskPort]*api.RelayTask
 	port      uint32 // of the relay; 0: it doesn't listen yet
 	retired   bool
 	settled   bool
@@ -127,11 +130,13 @@ func serve(ctx context.Context, wallet Wallet, dir string, number, before int, u
 	}
 	p.hub.closed, p.hub.awaited = p.ports.ClosedPorts, p.ports.Awaited
 	p.names = &dns.Server{Logger: p.log, Sockets: p.sockets}
+	p.ports.IsGateway = p.names.IsGateway
 	p.remote = &relay.Client{TLS: wallet.Client, Address: p.relayOf}
 	defer p.remote.Close()
 	p.relay = &relay.Server{
 		TLS: wallet.Server(), Peer: p.peer, Lookup: p.lookup, Moved: p.hub.moved, Logger: p.log,
-		Agent: func(ctx context.Context, node string) (net.Conn, error) { return dialAgent(ctx, dir, node) },
+		Transparent: p.lookupTransparent,
+		Agent:       func(ctx context.Context, node string) (net.Conn, error) { return dialAgent(ctx, dir, node) },
 	}
 	var parts sync.WaitGroup
 	defer parts.Wait()
@@ -322,12 +327,12 @@ func (p *process) publish(ctx context.Context, q *api.PublishRequest) {
 	p.mu.Lock()
 	all := follow(p.published, q)
 	p.published = all
-	p.nodes, p.tasks = map[string]string{}, map[taskPort]string{}
+	p.nodes, p.tasks = map[string]string{}, map[taskPort]*api.RelayTask{}
 	for _, n := range all.Nodes {
 		p.nodes[n.Id] = n.Relay
 	}
 	for _, t := range all.Reachable {
-		p.tasks[taskPort{t.TaskId, t.Port}] = t.Address
+		p.tasks[taskPort{t.TaskId, t.Port}] = t
 	}
 	port := p.port
 	p.mu.Unlock()
@@ -338,6 +343,7 @@ func (p *process) publish(ctx context.Context, q *api.PublishRequest) {
 	p.ports.Trust(all.TrustedProxies)
 	p.ports.Drain(all.Draining)
 	p.ports.Resume(all.TicketKeys)
+	p.names.ListenOn(all.DnsPorts) // first, as it may free port 53
 	p.ports.Publish(all.Routes)
 }
 
@@ -382,6 +388,16 @@ func (p *process) peer(s *tls.ConnectionState) string {
 func (p *process) lookup(task string, port uint32) (address string, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	address, ok = p.tasks[taskPort{task, port}]
-	return address, ok
+	t, ok := p.tasks[taskPort{task, port}]
+	return t.GetAddress(), ok
+}
+
+func (p *process) lookupTransparent(task string, port uint32, client netip.Addr) (string, netip.Addr, bool) {
+	p.mu.Lock()
+	t := p.tasks[taskPort{task, port}].GetTransparent()
+	p.mu.Unlock()
+	if t == nil {
+		return "", netip.Addr{}, false
+	}
+	return t.Address, p.sources.Relayed(client, t), true
 }

@@ -31,6 +31,8 @@ func (c Client) To() netip.AddrPort { return localAddress(c.fd) }
 type Route struct {
 	// Server is the address to connect to. Without one, the client is diverted.
 	Server netip.AddrPort
+	// Source, if it is valid, is the IPv4 address to connect from; see package transparent.
+	Source netip.Addr
 	// Header is sent to the server before the client's bytes.
 	Header []byte
 	Call   Call

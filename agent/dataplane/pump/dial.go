@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"orch/agent/dataplane/transparent"
 )
 
 // ConnectTimeout is how long a server may take to accept a connection.
@@ -30,7 +32,7 @@ func (p *pair) connect() {
 	d.first = slices.Concat(d.Header, p.loop.buffer[:n])
 	p.since, p.young = time.Now(), p.loop.young.PushBack(p)
 	p.loop.ageIn(ConnectTimeout)
-	if p.server.fd, err = open(d.Server, len(d.first) > 0); err != nil {
+	if p.server.fd, err = open(d.Source, d.Server, len(d.first) > 0); err != nil {
 		p.divert(err)
 		return
 	}
@@ -39,9 +41,15 @@ func (p *pair) connect() {
 
 // open returns a socket that is connecting, or -1. eager says that something is sent as soon as it is connected. That
 // packet then also completes the handshake, as with HAProxy's "option tcp-smart-connect".
-func open(to netip.AddrPort, eager bool) (fd int, err error) {
+func open(from netip.Addr, to netip.AddrPort, eager bool) (fd int, err error) {
 	if fd, err = newSocket(to.Addr()); err != nil {
 		return -1, os.NewSyscallError("socket", err)
+	}
+	if from.IsValid() {
+		if err := transparent.Bind(fd, from); err != nil {
+			closeFD(fd)
+			return -1, err
+		}
 	}
 	setOption(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	if eager {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"orch/agent/dataplane/transparent"
 )
 
 // Client connects to tasks on other nodes. It is safe for concurrent use.
@@ -128,7 +130,8 @@ func (c *Client) Try(ctx context.Context, node string) error {
 
 // Connect opens a connection to a port of a task on a node. ctx only bounds the opening.
 // The connection has a CloseWrite method, which ends one direction, but doesn't support
-// deadlines. With network "udp" each Read and Write is a datagram.
+// deadlines. With network "udp" each Read and Write is a datagram. The node is told the client that ctx
+// has, see transparent.WithClient.
 func (c *Client) Connect(ctx context.Context, network, node, task string, port uint32) (net.Conn, error) {
 	stream, stale, err := c.connect(ctx, network, node, task, port)
 	if err != nil && stale && ctx.Err() == nil { // the other relay may have restarted, or this certificate changed
@@ -188,7 +191,10 @@ func (c *Client) ask(
 		return nil, false, err
 	}
 	to := &url.URL{Scheme: "https", Host: node, Path: path}
-	request := &http.Request{Method: http.MethodPost, URL: to, Header: http.Header{}}
+	request := &http.Request{Method: http.MethodPost, URL: to, Header: http.Header{clientHeader: {noClient}}}
+	if client, ok := transparent.Client(ctx); ok {
+		request.Header.Set(clientHeader, client.String())
+	}
 	if body != nil {
 		request.Body, request.ContentLength = body, -1
 	}

@@ -14,10 +14,13 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"orch/agent/dataplane/transparent"
 )
 
 const (
@@ -35,6 +38,10 @@ const (
 	answerIn    = 2 * time.Second
 )
 
+// clientHeader has the address of the client of a port that keeps it, and otherwise noClient. Nodes of 0.1.0 don't send
+// it, so their connections may be those of any client.
+const clientHeader, noClient = "Orch-Client", "none"
+
 func http2() *http.HTTP2Config {
 	return &http.HTTP2Config{
 		MaxReadFrameSize: frame, MaxReceiveBufferPerStream: perStream, MaxReceiveBufferPerConnection: perPeer,
@@ -49,6 +56,9 @@ type Server struct {
 	Peer func(*tls.ConnectionState) (node string)
 	// Lookup returns the address of a task that other nodes may connect to.
 	Lookup func(task string, port uint32) (address string, ok bool)
+	// Transparent, if set, returns the address of a task for the client of a published port, and the source address to
+	// connect from. ok is false unless the port keeps its clients' addresses. client is invalid if it isn't known.
+	Transparent func(task string, port uint32, client netip.Addr) (address string, source netip.Addr, ok bool)
 	// Agent connects the bulk connection of another node to this node's agent.
 	Agent func(ctx context.Context, node string) (net.Conn, error)
 	// Moved is called when another node tells the new address of its engine.
@@ -109,8 +119,15 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("no task %q listens on %d here", task, port), http.StatusNotFound)
 		return
 	}
+	var source netip.Addr
+	if text := r.Header.Get(clientHeader); text != noClient && s.Transparent != nil {
+		client, _ := netip.ParseAddr(text)
+		if to, from, ok := s.Transparent(task, port, client); ok {
+			address, source = to, from
+		}
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), dialWithin)
-	c, err := (&net.Dialer{}).DialContext(ctx, network, address)
+	c, err := transparent.Dial(ctx, network, address, source)
 	cancel()
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadGateway)

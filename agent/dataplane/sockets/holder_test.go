@@ -22,14 +22,17 @@ func TestHolder(t *testing.T) {
 	defer c.Close()
 	me := fmt.Sprintf("(pid %d)", os.Getpid())
 	port := uint32(l.Addr().(*net.TCPAddr).Port)
-	if got := sockets.Holder("tcp", port); !strings.HasSuffix(got, me) {
+	if got := sockets.Holder("tcp", "", port); !strings.HasSuffix(got, me) {
 		t.Errorf("tcp: %q, want %s", got, me)
 	}
-	if got := sockets.Holder("udp", uint32(c.LocalAddr().(*net.UDPAddr).Port)); !strings.HasSuffix(got, me) {
+	if got := sockets.Holder("udp", "::1", uint32(c.LocalAddr().(*net.UDPAddr).Port)); !strings.HasSuffix(got, me) {
 		t.Errorf("udp: %q, want %s", got, me)
 	}
+	if got := sockets.Holder("tcp", "127.0.0.2", port); got != "" {
+		t.Errorf("another address: %q", got)
+	}
 	l.Close()
-	if got := sockets.Holder("tcp", port); got != "" {
+	if got := sockets.Holder("tcp", "127.0.0.1", port); got != "" {
 		t.Errorf("a port that is free: %q", got)
 	}
 }

@@ -54,7 +54,8 @@ func (r *Runtime) start(ctx context.Context, t *task.Task) (task.Observed, error
 		err = r.startContainer(ctx, id)
 	}
 	if err != nil {
-		return task.Observed{}, fmt.Errorf("cannot start task %q: %w", t.ID, networkError(r.plain(err)))
+		err = networkError(r.plain(err))
+		return task.Observed{}, fmt.Errorf("cannot start task %q: %w", t.ID, r.explainPorts(ctx, t, err))
 	}
 	o, err := r.Inspect(ctx, t.ID)
 	return r.executed(ctx, o), err

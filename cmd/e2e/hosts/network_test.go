@@ -39,6 +39,7 @@ func TestNetworkOnHosts(t *testing.T) {
 func TestPublishedOnHosts(t *testing.T) {
 	newWorld(t).parts(
 		part{"a published port answers on every node, and loses nothing in updates and drains", (*world).published},
+		part{"a task on port 53 sees its clients, and names still resolve", (*world).port53},
 		part{"a host is lost under load: what was in flight there is all that fails", (*world).lost},
 		part{"what leads to a host's tasks hangs under load: it recovers by itself", (*world).slowed},
 		part{"tick.star over three hosts, on Docker and as processes", (*world).tick},

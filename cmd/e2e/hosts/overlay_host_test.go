@@ -190,8 +190,8 @@ func (w *world) left() {
 	h := w.Hosts[2]
 	path := filepath.Join(w.Dir, "leaving.star")
 	e2e.Must(w.T, os.WriteFile(path, []byte(fmt.Sprintf(`
-web = service("web", image = %q, mode = "global", ports = [port(8888, publish = 9090)],
-    update = rollout(monitor = "0s"))
+web = service("web", image = %q, mode = "global", update = rollout(monitor = "0s"),
+    ports = [port(8888, publish = 9090, keep_client_address = True)])
 stack("leaving", services = [web])
 `, e2e.Image)), 0o644))
 	w.Orch(w.Hosts[0], "run", path)

@@ -89,3 +89,16 @@ func TestTasksWaitForAgents(t *testing.T) {
 		t.Errorf("the running task was replaced: %v", all)
 	}
 }
+
+func TestOldAgentsHideClients(t *testing.T) {
+	web := &api.ServiceSpec{
+		Name: "web", Mode: api.ModeGlobal, Task: &api.TaskSpec{Image: "web:1", Runtime: api.RuntimeDocker},
+		Ports: []*api.PortSpec{{Target: 25, Publish: 25, Protocol: api.ProtocolTCP, KeepClientAddress: true}},
+	}
+	c := newMixedCluster(t, &api.StackSpec{Name: "app", Services: []*api.ServiceSpec{web}})
+	c.runs("a", api.CommandSet)
+	c.expect(api.OutcomeSucceeded, "", "on b, all clients of its published ports appear to come from the gateway of "+
+		"its own subnet, because orch is too old there: run `orch upgrade`")
+	c.runs("b", api.CommandSet)
+	c.expect(api.OutcomeSucceeded, "", "")
+}

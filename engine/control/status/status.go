@@ -72,8 +72,10 @@ func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 		s.Warning = cmp.Or(
 			s.raised(), s.crowded(), s.outdated, s.mixed(), s.unbuilt(), s.unkept(), s.failedOnSchedule())
 	}
-	if text := s.inMaintenance(); text != "" {
-		s.Warning = strings.TrimPrefix(s.Warning+"; "+text, "; ")
+	for _, text := range []string{s.hiddenClients(), s.inMaintenance()} {
+		if text != "" {
+			s.Warning = strings.TrimPrefix(s.Warning+"; "+text, "; ")
+		}
 	}
 	return s.ServiceStatus
 }

@@ -65,6 +65,7 @@ func main() {
 		}
 	})
 	http.HandleFunc("/ask", ask)
+	http.HandleFunc("/client", func(w http.ResponseWriter, r *http.Request) { fmt.Fprintln(w, r.RemoteAddr) })
 	http.HandleFunc("/env", func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintln(w, os.Getenv(r.FormValue("name")))
 	})
@@ -140,10 +141,14 @@ func answerDatagrams(at string) {
 	}
 	host, _ := os.Hostname()
 	for b := make([]byte, 1500); ; {
-		_, from, err := c.ReadFrom(b)
+		n, from, err := c.ReadFrom(b)
 		if err != nil {
 			log.Fatal(err)
 		}
-		_, _ = c.WriteTo([]byte(host+"\n"+os.Getenv("TAG")+"\n"), from) // lost, as any datagram may be
+		reply := host + "\n" + os.Getenv("TAG") + "\n"
+		if string(b[:n]) == "client" {
+			reply = from.String() + "\n"
+		}
+		_, _ = c.WriteTo([]byte(reply), from) // lost, as any datagram may be
 	}
 }

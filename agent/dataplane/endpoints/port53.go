@@ -1,0 +1,101 @@
+package endpoints
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/internal/wake"
+)
+
+// No program can listen on port 53 of all addresses while the DNS server has it on the gateways. So when a service needs
+// the port, the server moves to a spare one, and the firewall redirects the tasks' queries. It doesn't move back.
+
+// Redirector redirects the DNS queries of tasks to api.SpareDNSPort.
+type Redirector interface {
+	RedirectDNS(gateways []string) error
+	RedirectsDNS() bool
+	ForgetQueries()
+}
+
+// isDNSPort reports whether listening on a port conflicts with the DNS server.
+func isDNSPort(hostIP string, port uint32) bool {
+	ip, err := netip.ParseAddr(hostIP)
+	return port == api.DNSPort && (err != nil || ip.IsUnspecified())
+}
+
+func isDNSHostPort(p *api.HostPort) bool { return isDNSPort(p.HostIp, p.Port) }
+
+func isDNSRoute(r *api.Route) bool { return isDNSPort(r.HostIp, r.Port) }
+
+// gateways returns this host's addresses in all networks.
+func (t *table) gateways() (all []string) {
+	for _, n := range t.networks {
+		all = append(all, api.Gateway(n.Subnet))
+	}
+	return all
+}
+
+// usesSpareDNSPort reports whether the DNS server has left port 53, or has to for a task or for what is published.
+func (p *Controller) usesSpareDNSPort(all *api.Published) bool {
+	return p.Redirector != nil &&
+		(p.Redirector.RedirectsDNS() || p.taskNeedsDNSPort.Load() || slices.ContainsFunc(all.Routes, isDNSRoute))
+}
+
+// admitSpareDNSPort adds the redirected queries to the traffic that the host's firewall admits.
+func admitSpareDNSPort(in *api.Inbound) {
+	for _, n := range in.Networks {
+		n.Open = slices.Concat(n.Open, api.SpareDNSPorts())
+	}
+}
+
+// moveDNS moves the DNS server to the spare port, and sets that in what is about to be published. The server answers
+// throughout.
+func (p *Controller) moveDNS(all *api.Published, gateways []string) error {
+	hasMoved := p.Redirector.RedirectsDNS()
+	listenOn := func(ports ...uint32) error {
+		step := proto.CloneOf(all)
+		step.Routes, step.DnsPorts = slices.DeleteFunc(step.Routes, isDNSRoute), ports
+		return p.Proxy.Publish(step)
+	}
+	if !hasMoved {
+		if err := listenOn(api.DNSPort, api.SpareDNSPort); err != nil {
+			return err
+		}
+	}
+	err := p.Redirector.RedirectDNS(gateways)
+	if p.Redirector.RedirectsDNS() {
+		all.DnsPorts = []uint32{api.SpareDNSPort}
+	}
+	if err != nil {
+		return fmt.Errorf("cannot redirect the DNS queries of tasks, which frees port 53: %w", err)
+	}
+	if !hasMoved {
+		err = listenOn(api.SpareDNSPort)
+		p.Redirector.ForgetQueries()
+	}
+	p.isDNSPortFree.Store(err == nil)
+	return err
+}
+
+// A task waits at most freePortTimeout for port 53, and looks every freePortInterval.
+const freePortTimeout, freePortInterval = 5 * time.Second, 10 * time.Millisecond
+
+// FreePorts makes the DNS server leave port 53 if a task is about to listen on it. If that takes too long, the task's
+// start fails and is retried.
+func (p *Controller) FreePorts(ctx context.Context, ports []*api.HostPort) {
+	if p.Redirector == nil || !slices.ContainsFunc(ports, isDNSHostPort) {
+		return
+	}
+	p.taskNeedsDNSPort.Store(true)
+	p.dirty.Set()
+	ctx, cancel := context.WithTimeout(ctx, freePortTimeout)
+	defer cancel()
+	for !p.isDNSPortFree.Load() && wake.Sleep(ctx, freePortInterval) {
+	}
+}

@@ -1,0 +1,35 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// clientAddressSet is the command set since which agents know PortSpec.keep_client_address.
+const clientAddressSet = 12
+
+// hiddenClients returns a warning if tasks can't see the addresses of their clients although a port should keep them,
+// or "".
+func (s *summary) hiddenClients() string {
+	if !slices.ContainsFunc(s.Ports, (*api.PortSpec).GetKeepClientAddress) {
+		return ""
+	}
+	for _, t := range s.view.TasksOf(s.svc.Id) {
+		n := s.node(t.NodeId)
+		if n == nil || !state.Live(t) {
+			continue
+		}
+		why := n.Facts.GetPlane().GetError()
+		if why == "" && state.AgentSet(n) < clientAddressSet {
+			why = "orch is too old there: run `orch upgrade`"
+		}
+		if why != "" {
+			return fmt.Sprintf("on %s, all clients of its published ports appear to come from the gateway of its own "+
+				"subnet, because %s", n.Name, why)
+		}
+	}
+	return ""
+}
