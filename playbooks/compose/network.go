@@ -124,6 +124,9 @@ func (im *importer) port(s *service, list, at []string, m map[string]any) {
 	for _, name := range []string{"protocol", "mode", "host_ip", "name"} {
 		c.with(name, options[name])
 	}
+	if publish != nil && options["mode"] == nil && im.keepsClientAddress(s, at, options["protocol"]) {
+		c.with("keep_client_address", word("True"))
+	}
 	var value node = c
 	if len(c.parts) == 1 {
 		value = target

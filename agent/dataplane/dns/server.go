@@ -168,8 +168,8 @@ func (s *Server) addresses() map[string]string {
 
 func resolversOf(c *api.NameClient) string { return strings.Join(c.GetResolvers(), " ") }
 
-// listen starts and stops listeners to match the zones. It returns a channel for each one that it stops, which is closed
-// once it has; s.mu is held.
+// listen starts and stops listeners to match the zones. It returns a channel for each one that it stops, which is
+// closed once it has; s.mu is held.
 func (s *Server) listen() (ended []chan struct{}) {
 	if s.ctx == nil {
 		return nil

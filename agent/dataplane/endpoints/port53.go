@@ -13,8 +13,8 @@ import (
 	"orch/internal/wake"
 )
 
-// No program can listen on port 53 of all addresses while the DNS server has it on the gateways. So when a service needs
-// the port, the server moves to a spare one, and the firewall redirects the tasks' queries. It doesn't move back.
+// No program can listen on port 53 of all addresses while the DNS server has it on the gateways. So when a service
+// needs the port, the server moves to a spare one, and the firewall redirects the tasks' queries. It doesn't move back.
 
 // Redirector redirects the DNS queries of tasks to api.SpareDNSPort.
 type Redirector interface {

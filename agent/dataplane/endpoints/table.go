@@ -223,7 +223,9 @@ func (t *table) published(node string, local map[string]Local) *api.Published {
 			if address := t.address(e, p.Target, local); address != "" {
 				task := &api.RelayTask{TaskId: e.TaskId, Port: p.Target, Address: address}
 				if keepsClientAddress(t.services[e.ServiceId], p.Target) {
-					task.Transparent = &api.Target{TaskId: e.TaskId, Port: p.Target, Address: address, Transparent: true}
+					task.Transparent = &api.Target{
+						TaskId: e.TaskId, Port: p.Target, Address: address, Transparent: true,
+					}
 				}
 				all.Reachable = append(all.Reachable, task)
 			}

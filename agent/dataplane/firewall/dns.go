@@ -61,7 +61,8 @@ func (f *Firewall) forgetQueries() {
 	if len(f.gateways) == 0 {
 		return
 	}
-	if _, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, bypassing(f.gateways)); err != nil {
+	_, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, bypassing(f.gateways))
+	if err != nil {
 		f.Logger.Warn("cannot redirect the DNS queries on sockets that tasks have already used", "error", err)
 	}
 }

@@ -3,8 +3,8 @@
 // Firewall isolates internal networks from this host, and admits frames of encrypted
 // networks only from the mesh. Its rules are one nftables table in the host's network
 // namespace, which Docker neither reads nor removes. They work beside all other rules, as
-// they only drop. The table also marks the replies on transparent connections, and redirects DNS queries while a service
-// has port 53.
+// they only drop. The table also marks the replies on transparent connections, and redirects DNS queries while a
+// service has port 53.
 //
 // A packet has to pass every table, so no rule in that one can override the host's own firewall.
 // Admission therefore adds what orch needs to that firewall: to iptables, which ufw uses, and to firewalld.

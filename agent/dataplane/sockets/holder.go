@@ -43,8 +43,8 @@ func Holder(network, hostIP string, port uint32) string {
 			process := filepath.Dir(filepath.Dir(path))
 			name, _ := os.ReadFile(process + "/comm")
 			line, _ := os.ReadFile(process + "/cmdline")
-			return fmt.Sprintf("%s (pid %s)",
-				programName(strings.TrimSpace(string(name)), strings.Split(string(line), "\x00")), filepath.Base(process))
+			program := programName(strings.TrimSpace(string(name)), strings.Split(string(line), "\x00"))
+			return fmt.Sprintf("%s (pid %s)", program, filepath.Base(process))
 		}
 	}
 	return ""
