@@ -80,7 +80,7 @@ func TestTeamsAndTheNetworksOfProjects(t *testing.T) {
 	d := newConfinedDesk(t)
 	d.withDockerNetworks()
 	d.allow(&api.Allowance{})
-	require.NoError(t, d.deploy(project("s1", "web", &api.NetworkSpec{Name: "n", ComposeName: "lure"}, "a.example.com")))
+	require.NoError(t, d.deploy(project("s1", "web", &api.NetworkSpec{Name: "n", ComposeName: "lure"}, "example.com")))
 	require.NoError(t, d.deploy(project("s2", "web", externalNetwork("lure"))), "a team's own stacks")
 	assert.ErrorContains(t, errorOf(d.run(project("admin", "web", externalNetwork("lure")), false)), "same team's")
 

@@ -79,8 +79,8 @@ func (im *importer) claims(s *service) (all []claim) {
 		}
 		plain, known := im.vars.resolve(name)
 		used := im.vars.used(name)
-		switch mode := scalar(of.node["network_mode"]); {
-		case name == "", slices.Contains([]string{"host", "none"}, string(mode)):
+		switch {
+		case name == "", hasNoNames(of):
 		case slices.ContainsFunc(used, func(u use) bool { return u.v.task }):
 			im.note(at, "other tasks can't resolve a name that differs from task to task: use SLOT.%s", of.as)
 		case !known:

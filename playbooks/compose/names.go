@@ -17,7 +17,7 @@ func (im *importer) composeNames(s *service) {
 	if im.defersStack(s.path, "") {
 		return
 	}
-	if mode := scalar(s.node["network_mode"]); !isDeferred && mode != "host" && mode != "none" {
+	if !isDeferred && !hasNoNames(s) {
 		s.args["compose_project"] = text(im.composeProject())
 	}
 	if check, _ := s.args["health"].(*call); !s.job && (check == nil || check.fn != "health.none") {
@@ -54,4 +54,9 @@ func (im *importer) externalNetworkOf(s *service) (at []string, found bool) {
 		return nil, false
 	}
 	return []string{"networks", names[i]}, true
+}
+
+// hasNoNames reports whether a service's network_mode keeps it off all networks on which names resolve.
+func hasNoNames(s *service) bool {
+	return slices.Contains([]string{"host", "none"}, string(scalar(s.node["network_mode"])))
 }

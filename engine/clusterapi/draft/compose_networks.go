@@ -116,7 +116,9 @@ func (c *composeNetworks) named(name string) (all []*api.Network) {
 			all = append(all, n)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *api.Network) int { return a.CreatedAt.AsTime().Compare(b.CreatedAt.AsTime()) })
+	slices.SortStableFunc(all, func(a, b *api.Network) int {
+		return a.CreatedAt.AsTime().Compare(b.CreatedAt.AsTime())
+	})
 	return all
 }
 
