@@ -3,6 +3,7 @@ package compose_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,6 +35,9 @@ var samples = map[string]string{
 	"runtime": "a", "stdin_open": "true", "storage_opt": "{size: 1g}", "umask": "22", "use_api_socket": "true",
 	"userns_mode": "host", "uts": "host", "volumes_from": "[db]",
 }
+
+// withoutEffect are the keys that Compose itself ignores when it starts a container on Linux.
+var withoutEffect = []string{"attach", "cpu_percent", "credential_spec", "develop", "isolation"}
 
 // TestNothingIsLost adds each key of a service to a small project. The playbook changes, or a note or an error names
 // the key's line.
@@ -75,7 +79,7 @@ configs: {app: {file: ./app}}
 			continue
 		}
 		playbook, notes := with(key + ": " + samples[key])
-		if playbook == plain && !strings.Contains(notes, "compose.yml:4:") {
+		if playbook == plain && !slices.Contains(withoutEffect, key) && !strings.Contains(notes, "compose.yml:4:") {
 			t.Errorf("%s: %s is lost: %s", key, samples[key], notes)
 		}
 	}
