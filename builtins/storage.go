@@ -49,6 +49,9 @@ var volumeFunc = &Func{
 			Doc: "A config(dir = ...) whose files each new copy starts with, instead of the image's. They belong to " +
 				"owner, or else to the user of the first task that may write to them; if that is root, to the owner " +
 				"of that path in the image. Later changes don't reach a copy that exists."},
+		{Name: "replica", Kind: boolKind, Default: "False",
+			Doc: "Its service can fill it again from its other replicas, as the members of a replicated database do. " +
+				"If its node is lost, orch advises to start it empty instead of restoring a backup."},
 	},
 	Example: `data = volume("influx-data")`,
 	build: func(c *call) (starlark.Value, error) {
@@ -56,6 +59,7 @@ var volumeFunc = &Func{
 			Name: c.objectName(), Driver: c.str("driver"), Options: c.dict("options"), External: c.bool("external"),
 			OnRemove: c.str("on_remove"), Shared: c.bool("shared"), Owner: c.str("owner"), Origin: c.origin(),
 			Unpinned: !c.bool("pin"), Formerly: c.strings("formerly"), Copies: c.str("copies"),
+			Replica: c.bool("replica"),
 		}
 		if err := spec.CheckFormerly(v); err != nil {
 			c.errorf("formerly", "%v", err)
@@ -70,6 +74,10 @@ var volumeFunc = &Func{
 		}
 		if v.External && v.Owner != "" {
 			c.errorf("owner", "orch never changes an external volume")
+		}
+		if v.Replica && (v.External || v.Unpinned || v.Copies == api.CopiesOne) {
+			c.errorf("replica", "a replica is one of several copies that orch creates, so it can't have external = "+
+				`True, pin = False or copies = "one"`)
 		}
 		c.volumeFiles(v)
 		out := c.made("volume", v.Name, v, nil)

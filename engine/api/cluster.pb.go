@@ -3372,6 +3372,7 @@ type VolumeStatus struct {
 	Asleep        bool   `protobuf:"varint,12,opt,name=asleep,proto3" json:"asleep,omitempty"`     // one of its slots belongs to a sleeping service
 	Unused        bool   `protobuf:"varint,13,opt,name=unused,proto3" json:"unused,omitempty"`     // no service or job uses it, or would at its next start; `condition` may still be ok
 	Note          string `protobuf:"bytes,14,opt,name=note,proto3" json:"note,omitempty"`          // a warning that its stack hasn't chosen between one copy and a copy for each node
+	Replica       bool   `protobuf:"varint,16,opt,name=replica,proto3" json:"replica,omitempty"`   // its stack declares that its service can fill it again from its peers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3509,6 +3510,13 @@ func (x *VolumeStatus) GetNote() string {
 		return x.Note
 	}
 	return ""
+}
+
+func (x *VolumeStatus) GetReplica() bool {
+	if x != nil {
+		return x.Replica
+	}
+	return false
 }
 
 type RemoveVolumeRequest struct {
@@ -3699,6 +3707,7 @@ type VolumeRequest struct {
 	Generation    *uint64                `protobuf:"varint,3,opt,name=generation,proto3,oneof" json:"generation,omitempty"`
 	DryRun        bool                   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only return what would change; not for CancelVolumeOperation
 	Only          bool                   `protobuf:"varint,5,opt,name=only,proto3" json:"only,omitempty"`                   // AdoptVolume: the copy also replaces the ones that other replicas use
+	Force         bool                   `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`                 // AbandonVolume: give up a replica although no peer is ready, or its node has only just gone down
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3768,6 +3777,13 @@ func (x *VolumeRequest) GetOnly() bool {
 	return false
 }
 
+func (x *VolumeRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
 type VolumeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volumes       []*Volume              `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`     // the rows that were changed, as they are now
@@ -3826,6 +3842,7 @@ type MoveVolumeRequest struct {
 	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`                      // name or id of a node, if several have the volume
 	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`                          // name or id of a node; empty: the engine chooses
 	MaxStop       *durationpb.Duration   `protobuf:"bytes,4,opt,name=max_stop,json=maxStop,proto3" json:"max_stop,omitempty"` // unset: 20 s
+	Force         bool                   `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`                   // don't wait for min_available
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3888,6 +3905,13 @@ func (x *MoveVolumeRequest) GetMaxStop() *durationpb.Duration {
 	return nil
 }
 
+func (x *MoveVolumeRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
 // VolumeMove is all that moves together.
 type VolumeMove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3897,6 +3921,7 @@ type VolumeMove struct {
 	Volumes       []*VolumeStatus        `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Slots         []string               `protobuf:"bytes,5,rep,name=slots,proto3" json:"slots,omitempty"`
 	Displaced     []*Volume              `protobuf:"bytes,6,rep,name=displaced,proto3" json:"displaced,omitempty"` // unused copies on the target, which go to the trash as the move starts
+	Warning       string                 `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`     // that it won't wait for other replicas that don't serve; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3971,6 +3996,13 @@ func (x *VolumeMove) GetDisplaced() []*Volume {
 		return x.Displaced
 	}
 	return nil
+}
+
+func (x *VolumeMove) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 // RestoreVolumeRequest chooses a backup, and where its data goes.
@@ -8048,6 +8080,7 @@ type UpdateNodeRequest struct {
 	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`                                                                               // engine | agent; empty: unchanged
 	Labels        map[string]string      `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // an empty value removes the label
 	HostKey       string                 `protobuf:"bytes,5,opt,name=host_key,json=hostKey,proto3" json:"host_key,omitempty"`                                                          // SSH fingerprint; empty: unchanged
+	DrainStops    bool                   `protobuf:"varint,6,opt,name=drain_stops,json=drainStops,proto3" json:"drain_stops,omitempty"`                                                // with the availability drain: stop the tasks that can't leave the node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8115,6 +8148,13 @@ func (x *UpdateNodeRequest) GetHostKey() string {
 		return x.HostKey
 	}
 	return ""
+}
+
+func (x *UpdateNodeRequest) GetDrainStops() bool {
+	if x != nil {
+		return x.DrainStops
+	}
+	return false
 }
 
 type UpdateNodeResponse struct {
@@ -11695,7 +11735,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06silent\x18\x02 \x03(\v2(.orch.v1.ListVolumesResponse.SilentEntryR\x06silent\x1a9\n" +
 	"\vSilentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8c\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x03\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -11713,7 +11753,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bunpinned\x18\v \x01(\bR\bunpinned\x12\x16\n" +
 	"\x06asleep\x18\f \x01(\bR\x06asleep\x12\x16\n" +
 	"\x06unused\x18\r \x01(\bR\x06unused\x12\x12\n" +
-	"\x04note\x18\x0e \x01(\tR\x04noteB\a\n" +
+	"\x04note\x18\x0e \x01(\tR\x04note\x12\x18\n" +
+	"\areplica\x18\x10 \x01(\bR\areplicaB\a\n" +
 	"\x05_size\"A\n" +
 	"\x13RemoveVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -11726,7 +11767,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x120\n" +
 	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x18\n" +
 	"\adeleted\x18\x03 \x03(\tR\adeleted\x12\x1c\n" +
-	"\tforgotten\x18\x04 \x03(\tR\tforgotten\"\x9c\x01\n" +
+	"\tforgotten\x18\x04 \x03(\tR\tforgotten\"\xb2\x01\n" +
 	"\rVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12#\n" +
@@ -11734,16 +11775,18 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"generation\x18\x03 \x01(\x04H\x00R\n" +
 	"generation\x88\x01\x01\x12\x17\n" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x12\n" +
-	"\x04only\x18\x05 \x01(\bR\x04onlyB\r\n" +
+	"\x04only\x18\x05 \x01(\bR\x04only\x12\x14\n" +
+	"\x05force\x18\x06 \x01(\bR\x05forceB\r\n" +
 	"\v_generation\"j\n" +
 	"\x0eVolumeResponse\x12)\n" +
 	"\avolumes\x18\x01 \x03(\v2\x0f.orch.v1.VolumeR\avolumes\x12-\n" +
-	"\tforgotten\x18\x02 \x03(\v2\x0f.orch.v1.VolumeR\tforgotten\"\x85\x01\n" +
+	"\tforgotten\x18\x02 \x03(\v2\x0f.orch.v1.VolumeR\tforgotten\"\x9b\x01\n" +
 	"\x11MoveVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x124\n" +
-	"\bmax_stop\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\amaxStop\"\xc4\x01\n" +
+	"\bmax_stop\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\amaxStop\x12\x14\n" +
+	"\x05force\x18\x05 \x01(\bR\x05force\"\xde\x01\n" +
 	"\n" +
 	"VolumeMove\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x12\n" +
@@ -11751,7 +11794,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12/\n" +
 	"\avolumes\x18\x04 \x03(\v2\x15.orch.v1.VolumeStatusR\avolumes\x12\x14\n" +
 	"\x05slots\x18\x05 \x03(\tR\x05slots\x12-\n" +
-	"\tdisplaced\x18\x06 \x03(\v2\x0f.orch.v1.VolumeR\tdisplaced\"\xe0\x01\n" +
+	"\tdisplaced\x18\x06 \x03(\v2\x0f.orch.v1.VolumeR\tdisplaced\x12\x18\n" +
+	"\awarning\x18\a \x01(\tR\awarning\"\xe0\x01\n" +
 	"\x14RestoreVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12*\n" +
@@ -12044,13 +12088,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x13InspectNodeResponse\x12!\n" +
 	"\x04node\x18\x01 \x01(\v2\r.orch.v1.NodeR\x04node\x12#\n" +
 	"\x05tasks\x18\x02 \x03(\v2\r.orch.v1.TaskR\x05tasks\x12-\n" +
-	"\x06engine\x18\x03 \x01(\v2\x15.orch.v1.EngineStatusR\x06engine\"\xf5\x01\n" +
+	"\x06engine\x18\x03 \x01(\v2\x15.orch.v1.EngineStatusR\x06engine\"\x96\x02\n" +
 	"\x11UpdateNodeRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\"\n" +
 	"\favailability\x18\x02 \x01(\tR\favailability\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12>\n" +
 	"\x06labels\x18\x04 \x03(\v2&.orch.v1.UpdateNodeRequest.LabelsEntryR\x06labels\x12\x19\n" +
-	"\bhost_key\x18\x05 \x01(\tR\ahostKey\x1a9\n" +
+	"\bhost_key\x18\x05 \x01(\tR\ahostKey\x12\x1f\n" +
+	"\vdrain_stops\x18\x06 \x01(\bR\n" +
+	"drainStops\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"7\n" +

@@ -1599,6 +1599,7 @@ type SetNode struct {
 	EngineAddress      string                 `protobuf:"bytes,8,opt,name=engine_address,json=engineAddress,proto3" json:"engine_address,omitempty"`
 	HostKey            string                 `protobuf:"bytes,9,opt,name=host_key,json=hostKey,proto3" json:"host_key,omitempty"`
 	StatusReasonPhrase *Phrase                `protobuf:"bytes,10,opt,name=status_reason_phrase,json=statusReasonPhrase,proto3" json:"status_reason_phrase,omitempty"`
+	DrainStops         bool                   `protobuf:"varint,11,opt,name=drain_stops,json=drainStops,proto3" json:"drain_stops,omitempty"` // as in Node; it stays set until the node is no longer drained
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1701,6 +1702,13 @@ func (x *SetNode) GetStatusReasonPhrase() *Phrase {
 		return x.StatusReasonPhrase
 	}
 	return nil
+}
+
+func (x *SetNode) GetDrainStops() bool {
+	if x != nil {
+		return x.DrainStops
+	}
+	return false
 }
 
 // PutRelease commits a release and starts its rollouts.
@@ -3779,7 +3787,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12-\n" +
 	"\x0fabandon_volumes\x18\x02 \x01(\bB\x04\x88\xb5\x18\x04R\x0eabandonVolumes\":\n" +
 	"\aReports\x12/\n" +
-	"\areports\x18\x01 \x03(\v2\x15.orch.v1.ReportStatusR\areports\"\xb4\x03\n" +
+	"\areports\x18\x01 \x03(\v2\x15.orch.v1.ReportStatusR\areports\"\xdb\x03\n" +
 	"\aSetNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06status\x18\x02 \x01(\tR\x06status\x12#\n" +
@@ -3791,7 +3799,9 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x0eengine_address\x18\b \x01(\tR\rengineAddress\x12\x19\n" +
 	"\bhost_key\x18\t \x01(\tR\ahostKey\x12G\n" +
 	"\x14status_reason_phrase\x18\n" +
-	" \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\x12statusReasonPhrase\x1a9\n" +
+	" \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\x12statusReasonPhrase\x12%\n" +
+	"\vdrain_stops\x18\v \x01(\bB\x04\x88\xb5\x18\fR\n" +
+	"drainStops\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd0\x03\n" +

@@ -3236,8 +3236,9 @@ type VolumeSpec struct {
 	Formerly []string    `protobuf:"bytes,9,rep,name=formerly,proto3" json:"formerly,omitempty"`
 	Backup   *BackupSpec `protobuf:"bytes,10,opt,name=backup,proto3" json:"backup,omitempty"` // unset: it has none. Assignments leave it out.
 	// Empty: services that share it have one copy, and the replicas of a single service have one on each node.
-	Copies        string     `protobuf:"bytes,12,opt,name=copies,proto3" json:"copies,omitempty"` // one | per_node
-	Files         []*FileRef `protobuf:"bytes,20,rep,name=files,proto3" json:"files,omitempty"`   // configs that a new copy starts with, by their paths in the volume
+	Copies        string     `protobuf:"bytes,12,opt,name=copies,proto3" json:"copies,omitempty"`    // one | per_node
+	Files         []*FileRef `protobuf:"bytes,20,rep,name=files,proto3" json:"files,omitempty"`      // configs that a new copy starts with, by their paths in the volume
+	Replica       bool       `protobuf:"varint,21,opt,name=replica,proto3" json:"replica,omitempty"` // its service can fill it again from its peers
 	Origin        string     `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3362,6 +3363,13 @@ func (x *VolumeSpec) GetFiles() []*FileRef {
 		return x.Files
 	}
 	return nil
+}
+
+func (x *VolumeSpec) GetReplica() bool {
+	if x != nil {
+		return x.Replica
+	}
+	return false
 }
 
 func (x *VolumeSpec) GetOrigin() string {
@@ -4639,7 +4647,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\fcompose_name\x18\b \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vcomposeName\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc3\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe7\x04\n" +
 	"\n" +
 	"VolumeSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -4655,7 +4663,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06backup\x18\n" +
 	" \x01(\v2\x13.orch.v1.BackupSpecB\x04\x88\xb5\x18\vR\x06backup\x12 \n" +
 	"\x06copies\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x06copies\x12,\n" +
-	"\x05files\x18\x14 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\fR\x05files\x12\x16\n" +
+	"\x05files\x18\x14 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\fR\x05files\x12\"\n" +
+	"\areplica\x18\x15 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\areplica\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -950,6 +950,7 @@ type Node struct {
 	HostKey            string                 `protobuf:"bytes,14,opt,name=host_key,json=hostKey,proto3" json:"host_key,omitempty"`                   // SSH fingerprint, if bootstrap knows it
 	MeshAddress        string                 `protobuf:"bytes,15,opt,name=mesh_address,json=meshAddress,proto3" json:"mesh_address,omitempty"`       // IPv4 address in the mesh; empty: not in the mesh
 	StatusReasonPhrase *Phrase                `protobuf:"bytes,16,opt,name=status_reason_phrase,json=statusReasonPhrase,proto3" json:"status_reason_phrase,omitempty"`
+	DrainStops         bool                   `protobuf:"varint,17,opt,name=drain_stops,json=drainStops,proto3" json:"drain_stops,omitempty"` // it is drained, and tasks that can't leave it stop until the drain ends
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1094,6 +1095,13 @@ func (x *Node) GetStatusReasonPhrase() *Phrase {
 		return x.StatusReasonPhrase
 	}
 	return nil
+}
+
+func (x *Node) GetDrainStops() bool {
+	if x != nil {
+		return x.DrainStops
+	}
+	return false
 }
 
 // NodeFacts is what an agent reports about its host.
@@ -6296,7 +6304,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x02ci\x18\n" +
 	" \x01(\v2\x0e.orch.v1.CiRunB\x04\x88\xb5\x18\vR\x02ci\x12?\n" +
 	"\n" +
-	"expires_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\texpiresAt\"\xbf\x05\n" +
+	"expires_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\texpiresAt\"\xe6\x05\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -6317,7 +6325,9 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"role_since\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\troleSince\x12\x19\n" +
 	"\bhost_key\x18\x0e \x01(\tR\ahostKey\x12'\n" +
 	"\fmesh_address\x18\x0f \x01(\tB\x04\x88\xb5\x18\x03R\vmeshAddress\x12G\n" +
-	"\x14status_reason_phrase\x18\x10 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\x12statusReasonPhrase\x1a9\n" +
+	"\x14status_reason_phrase\x18\x10 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\x12statusReasonPhrase\x12%\n" +
+	"\vdrain_stops\x18\x11 \x01(\bB\x04\x88\xb5\x18\fR\n" +
+	"drainStops\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xec\x04\n" +

@@ -595,6 +595,7 @@ type VolumeOperation struct {
 	RunSubject    string                 `protobuf:"bytes,26,opt,name=run_subject,json=runSubject,proto3" json:"run_subject,omitempty"`
 	Run           string                 `protobuf:"bytes,27,opt,name=run,proto3" json:"run,omitempty"`
 	TakenAt       *timestamppb.Timestamp `protobuf:"bytes,28,opt,name=taken_at,json=takenAt,proto3" json:"taken_at,omitempty"` // restore, recover: as in this row's Backup
+	Forced        bool                   `protobuf:"varint,29,opt,name=forced,proto3" json:"forced,omitempty"`                 // move: it stops its tasks whatever min_available says
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -823,6 +824,13 @@ func (x *VolumeOperation) GetTakenAt() *timestamppb.Timestamp {
 		return x.TakenAt
 	}
 	return nil
+}
+
+func (x *VolumeOperation) GetForced() bool {
+	if x != nil {
+		return x.Forced
+	}
+	return false
 }
 
 // VolumeWork is the result or the progress of what the target of an operation does for one row in one step.
@@ -1085,7 +1093,7 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\tserved_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\bservedAt\x12!\n" +
 	"\tserved_by\x18\a \x01(\tB\x04\x88\xb5\x18\vR\bservedBy\x12#\n" +
 	"\n" +
-	"changed_by\x18\b \x01(\tB\x04\x88\xb5\x18\vR\tchangedBy\"\x9c\t\n" +
+	"changed_by\x18\b \x01(\tB\x04\x88\xb5\x18\vR\tchangedBy\"\xba\t\n" +
 	"\x0fVolumeOperation\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x18\n" +
 	"\x04kind\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04kind\x12\x18\n" +
@@ -1120,7 +1128,8 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\vrun_subject\x18\x1a \x01(\tB\x04\x88\xb5\x18\vR\n" +
 	"runSubject\x12\x16\n" +
 	"\x03run\x18\x1b \x01(\tB\x04\x88\xb5\x18\vR\x03run\x12;\n" +
-	"\btaken_at\x18\x1c \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\atakenAt\"\xe9\x02\n" +
+	"\btaken_at\x18\x1c \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\atakenAt\x12\x1c\n" +
+	"\x06forced\x18\x1d \x01(\bB\x04\x88\xb5\x18\fR\x06forced\"\xe9\x02\n" +
 	"\n" +
 	"VolumeWork\x12\x16\n" +
 	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x03key\x12\"\n" +

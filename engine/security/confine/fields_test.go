@@ -108,7 +108,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	},
 	"VolumeSpec": {
 		examined: "name driver options external formerly",
-		harmless: "on_remove shared owner unpinned backup copies renamed_from files",
+		harmless: "on_remove shared owner unpinned backup copies renamed_from files replica",
 	},
 	// Each volume has its own repository, and the commands run in the stack's own tasks.
 	"BackupSpec": {
