@@ -1907,8 +1907,11 @@ type EndpointService struct {
 	NetworkNames   map[string]string      `protobuf:"bytes,26,rep,name=network_names,json=networkNames,proto3" json:"network_names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in ServiceSpec, by network id
 	NamedSince     map[string]int64       `protobuf:"bytes,27,rep,name=named_since,json=namedSince,proto3" json:"named_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`      // as in Service, by network id
 	ServeUnready   bool                   `protobuf:"varint,28,opt,name=serve_unready,json=serveUnready,proto3" json:"serve_unready,omitempty"`                                                                          // as in ServiceSpec
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Roles          []*ServiceRole         `protobuf:"bytes,29,rep,name=roles,proto3" json:"roles,omitempty"`
+	// The published ports with a role. `ports` has them unpublished, as older agents would lead them to any ready task.
+	RolePorts     []*PortSpec `protobuf:"bytes,30,rep,name=role_ports,json=rolePorts,proto3" json:"role_ports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EndpointService) Reset() {
@@ -2088,22 +2091,40 @@ func (x *EndpointService) GetServeUnready() bool {
 	return false
 }
 
+func (x *EndpointService) GetRoles() []*ServiceRole {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *EndpointService) GetRolePorts() []*PortSpec {
+	if x != nil {
+		return x.RolePorts
+	}
+	return nil
+}
+
 // Endpoint is a task that serves its service's traffic or is attached to its networks.
 type Endpoint struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	ServiceId     string                 `protobuf:"bytes,2,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
-	NodeId        string                 `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`    // at which its node reaches the task
-	Draining      bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"` // it gets no new connections
-	Version       string                 `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
-	HostPorts     []*HostPort            `protobuf:"bytes,7,rep,name=host_ports,json=hostPorts,proto3" json:"host_ports,omitempty"`                                                          // bound by the task itself on its node
-	Slot          string                 `protobuf:"bytes,8,opt,name=slot,proto3" json:"slot,omitempty"`                                                                                     // its key: "1"
-	Addresses     map[string]string      `protobuf:"bytes,9,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by network id
-	Starting      bool                   `protobuf:"varint,10,opt,name=starting,proto3" json:"starting,omitempty"`                                                                           // attached to its networks, but out of rotation: not ready yet, or not any more
-	Resolvers     []string               `protobuf:"bytes,11,rep,name=resolvers,proto3" json:"resolvers,omitempty"`                                                                          // as TaskSpec.dns
-	Unready       bool                   `protobuf:"varint,20,opt,name=unready,proto3" json:"unready,omitempty"`                                                                             // it is starting, runs, and its service has serve_unready
-	AsksDocker    bool                   `protobuf:"varint,21,opt,name=asks_docker,json=asksDocker,proto3" json:"asks_docker,omitempty"`                                                     // it has TaskSpec.docker_aliases
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	TaskId     string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	ServiceId  string                 `protobuf:"bytes,2,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	NodeId     string                 `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Address    string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`    // at which its node reaches the task
+	Draining   bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"` // it gets no new connections
+	Version    string                 `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
+	HostPorts  []*HostPort            `protobuf:"bytes,7,rep,name=host_ports,json=hostPorts,proto3" json:"host_ports,omitempty"`                                                          // bound by the task itself on its node
+	Slot       string                 `protobuf:"bytes,8,opt,name=slot,proto3" json:"slot,omitempty"`                                                                                     // its key: "1"
+	Addresses  map[string]string      `protobuf:"bytes,9,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by network id
+	Starting   bool                   `protobuf:"varint,10,opt,name=starting,proto3" json:"starting,omitempty"`                                                                           // attached to its networks, but out of rotation: not ready yet, or not any more
+	Resolvers  []string               `protobuf:"bytes,11,rep,name=resolvers,proto3" json:"resolvers,omitempty"`                                                                          // as TaskSpec.dns
+	Unready    bool                   `protobuf:"varint,20,opt,name=unready,proto3" json:"unready,omitempty"`                                                                             // it is starting, runs, and its service has serve_unready
+	AsksDocker bool                   `protobuf:"varint,21,opt,name=asks_docker,json=asksDocker,proto3" json:"asks_docker,omitempty"`                                                     // it has TaskSpec.docker_aliases
+	// The following are only set if its version has roles.
+	RoleSince     map[string]uint64 `protobuf:"bytes,22,rep,name=role_since,json=roleSince,proto3" json:"role_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as in Task
+	Stopping      bool              `protobuf:"varint,23,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	Unreachable   bool              `protobuf:"varint,24,opt,name=unreachable,proto3" json:"unreachable,omitempty"` // as in Task
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2225,6 +2246,27 @@ func (x *Endpoint) GetUnready() bool {
 func (x *Endpoint) GetAsksDocker() bool {
 	if x != nil {
 		return x.AsksDocker
+	}
+	return false
+}
+
+func (x *Endpoint) GetRoleSince() map[string]uint64 {
+	if x != nil {
+		return x.RoleSince
+	}
+	return nil
+}
+
+func (x *Endpoint) GetStopping() bool {
+	if x != nil {
+		return x.Stopping
+	}
+	return false
+}
+
+func (x *Endpoint) GetUnreachable() bool {
+	if x != nil {
+		return x.Unreachable
 	}
 	return false
 }
@@ -5466,8 +5508,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\rown_addresses\x18\v \x03(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\fownAddresses\x12(\n" +
 	"\n" +
 	"disruption\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\n" +
-	"disruption\"\x9d\n" +
-	"\n" +
+	"disruption\"\x87\v\n" +
 	"\x0fEndpointService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12'\n" +
 	"\x05ports\x18\x02 \x03(\v2\x11.orch.v1.PortSpecR\x05ports\x12\x18\n" +
@@ -5495,7 +5536,10 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\rnetwork_names\x18\x1a \x03(\v2*.orch.v1.EndpointService.NetworkNamesEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fnetworkNames\x12S\n" +
 	"\vnamed_since\x18\x1b \x03(\v2(.orch.v1.EndpointService.NamedSinceEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\n" +
 	"namedSince\x12-\n" +
-	"\rserve_unready\x18\x1c \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fserveUnready\x1a<\n" +
+	"\rserve_unready\x18\x1c \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fserveUnready\x120\n" +
+	"\x05roles\x18\x1d \x03(\v2\x14.orch.v1.ServiceRoleB\x04\x88\xb5\x18\fR\x05roles\x126\n" +
+	"\n" +
+	"role_ports\x18\x1e \x03(\v2\x11.orch.v1.PortSpecB\x04\x88\xb5\x18\fR\trolePorts\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -5510,7 +5554,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fNamedSinceEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x8c\x04\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xdb\x05\n" +
 	"\bEndpoint\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -5529,10 +5573,17 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"R\tresolvers\x12\"\n" +
 	"\aunready\x18\x14 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\aunready\x12%\n" +
 	"\vasks_docker\x18\x15 \x01(\bB\x04\x88\xb5\x18\fR\n" +
-	"asksDocker\x1a<\n" +
+	"asksDocker\x12E\n" +
+	"\n" +
+	"role_since\x18\x16 \x03(\v2 .orch.v1.Endpoint.RoleSinceEntryB\x04\x88\xb5\x18\fR\troleSince\x12 \n" +
+	"\bstopping\x18\x17 \x01(\bB\x04\x88\xb5\x18\fR\bstopping\x12&\n" +
+	"\vunreachable\x18\x18 \x01(\bB\x04\x88\xb5\x18\fR\vunreachable\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
+	"\x0eRoleSinceEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x9b\x01\n" +
 	"\bFollowed\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12<\n" +
 	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
@@ -5816,7 +5867,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -5883,55 +5934,57 @@ var file_engine_api_agent_proto_goTypes = []any{
 	nil,                           // 62: orch.v1.EndpointService.NetworkNamesEntry
 	nil,                           // 63: orch.v1.EndpointService.NamedSinceEntry
 	nil,                           // 64: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 65: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 66: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 67: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 68: orch.v1.BackupReport
-	(*Wake)(nil),                  // 69: orch.v1.Wake
-	(*TaskStatus)(nil),            // 70: orch.v1.TaskStatus
-	(*Membership)(nil),            // 71: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 72: google.protobuf.Duration
-	(TaskDesired)(0),              // 73: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 74: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 75: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 76: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 77: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 78: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 79: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 80: orch.v1.Tracing
-	(*Maintenance)(nil),           // 81: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 82: orch.v1.RouteSpec
-	(*HostPort)(nil),              // 83: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 84: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 85: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 86: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 87: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 88: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 89: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 90: orch.v1.LoadQuery
-	(*VolumeWork)(nil),            // 91: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 92: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 93: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 94: orch.v1.LoadReport
-	(*Volume)(nil),                // 95: orch.v1.Volume
-	(*BackupRun)(nil),             // 96: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 97: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 98: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 99: orch.v1.HealthCheck
+	nil,                           // 65: orch.v1.Endpoint.RoleSinceEntry
+	nil,                           // 66: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 67: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 68: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 69: orch.v1.BackupReport
+	(*Wake)(nil),                  // 70: orch.v1.Wake
+	(*TaskStatus)(nil),            // 71: orch.v1.TaskStatus
+	(*Membership)(nil),            // 72: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 73: google.protobuf.Duration
+	(TaskDesired)(0),              // 74: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 75: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 76: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 77: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 78: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 79: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 80: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 81: orch.v1.Tracing
+	(*Maintenance)(nil),           // 82: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 83: orch.v1.RouteSpec
+	(*ServiceRole)(nil),           // 84: orch.v1.ServiceRole
+	(*HostPort)(nil),              // 85: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 86: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 87: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 88: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 89: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 90: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 91: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 92: orch.v1.LoadQuery
+	(*VolumeWork)(nil),            // 93: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 94: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 95: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 96: orch.v1.LoadReport
+	(*Volume)(nil),                // 97: orch.v1.Volume
+	(*BackupRun)(nil),             // 98: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 99: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 100: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 101: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	66,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	67,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	67,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	68,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
 	47,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	19,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
 	21,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
 	26,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	68,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	69,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	67,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	70,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	69,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	70,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	68,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	71,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
@@ -5939,120 +5992,123 @@ var file_engine_api_agent_proto_depIdxs = []int32{
 	48,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
 	52,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	71,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	72,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
 	46,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	20,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	12,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
 	25,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
 	27,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	72,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	73,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	73,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	74,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	74,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	75,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
 	45,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	11,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	75,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	76,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
 	56,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	76,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	77,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	77,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	70,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	77,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	78,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	78,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
 	57,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
 	58,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	77,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	72,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	78,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	73,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
 	10,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
-	78,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	79,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	17,  // 44: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	18,  // 45: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	16,  // 46: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	15,  // 47: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	14,  // 48: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	79,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	80,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
 	4,   // 50: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
 	13,  // 51: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	80,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	81,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	76,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	81,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	82,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	77,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
 	59,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	82,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	83,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
 	60,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
 	61,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
 	62,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
 	63,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
-	83,  // 61: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	64,  // 62: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	65,  // 63: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	31,  // 64: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	43,  // 65: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	29,  // 66: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	23,  // 67: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	22,  // 68: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	84,  // 69: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	33,  // 70: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	85,  // 71: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	86,  // 72: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	87,  // 73: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	88,  // 74: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	89,  // 75: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	90,  // 76: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	49,  // 77: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
-	32,  // 78: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	44,  // 79: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	30,  // 80: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	24,  // 81: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	38,  // 82: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	91,  // 83: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	92,  // 84: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	93,  // 85: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	94,  // 86: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	50,  // 87: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	95,  // 88: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	77,  // 89: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	95,  // 90: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	24,  // 91: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	91,  // 92: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	28,  // 93: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	96,  // 94: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	97,  // 95: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 96: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 97: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	72,  // 98: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	98,  // 99: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	99,  // 100: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	72,  // 101: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	72,  // 102: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	77,  // 103: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	72,  // 104: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	77,  // 105: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	36,  // 106: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	37,  // 107: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	77,  // 108: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	39,  // 109: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	41,  // 110: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	34,  // 111: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	42,  // 112: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	35,  // 113: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	40,  // 114: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	34,  // 115: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	77,  // 116: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	72,  // 117: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	77,  // 118: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	51,  // 119: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	77,  // 120: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	77,  // 121: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	54,  // 122: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	77,  // 123: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 124: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	53,  // 125: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 126: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	55,  // 127: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	126, // [126:128] is the sub-list for method output_type
-	124, // [124:126] is the sub-list for method input_type
-	124, // [124:124] is the sub-list for extension type_name
-	124, // [124:124] is the sub-list for extension extendee
-	0,   // [0:124] is the sub-list for field type_name
+	84,  // 61: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
+	77,  // 62: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
+	85,  // 63: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	64,  // 64: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	65,  // 65: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
+	66,  // 66: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	31,  // 67: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	43,  // 68: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	29,  // 69: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	23,  // 70: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	22,  // 71: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	86,  // 72: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	33,  // 73: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	87,  // 74: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	88,  // 75: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	89,  // 76: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	90,  // 77: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	91,  // 78: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	92,  // 79: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	49,  // 80: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	32,  // 81: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	44,  // 82: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	30,  // 83: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	24,  // 84: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	38,  // 85: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	93,  // 86: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	94,  // 87: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	95,  // 88: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	96,  // 89: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	50,  // 90: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	97,  // 91: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	78,  // 92: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	97,  // 93: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	24,  // 94: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	93,  // 95: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	28,  // 96: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	98,  // 97: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	99,  // 98: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 99: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 100: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	73,  // 101: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	100, // 102: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	101, // 103: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	73,  // 104: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	73,  // 105: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	78,  // 106: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	73,  // 107: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	78,  // 108: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	36,  // 109: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	37,  // 110: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	78,  // 111: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	39,  // 112: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	41,  // 113: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	34,  // 114: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	42,  // 115: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	35,  // 116: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	40,  // 117: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	34,  // 118: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	78,  // 119: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	73,  // 120: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	78,  // 121: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	51,  // 122: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	78,  // 123: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	78,  // 124: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	54,  // 125: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	78,  // 126: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 127: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	53,  // 128: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 129: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	55,  // 130: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	129, // [129:131] is the sub-list for method output_type
+	127, // [127:129] is the sub-list for method input_type
+	127, // [127:127] is the sub-list for extension type_name
+	127, // [127:127] is the sub-list for extension extendee
+	0,   // [0:127] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -6123,7 +6179,7 @@ func file_engine_api_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   66,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

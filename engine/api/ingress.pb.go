@@ -43,6 +43,8 @@ type Route struct {
 	AuthTargets    []*Target              `protobuf:"bytes,14,rep,name=auth_targets,json=authTargets,proto3" json:"auth_targets,omitempty"`          // tasks in rotation of the service of the rule's forward_auth
 	Autoscaled     *Autoscaled            `protobuf:"bytes,15,opt,name=autoscaled,proto3" json:"autoscaled,omitempty"`                               // unset: the load is not counted
 	AuthAutoscaled *Autoscaled            `protobuf:"bytes,16,opt,name=auth_autoscaled,json=authAutoscaled,proto3" json:"auth_autoscaled,omitempty"` // of the service of the rule's forward_auth
+	ForRole        bool                   `protobuf:"varint,17,opt,name=for_role,json=forRole,proto3" json:"for_role,omitempty"`                     // tcp: connections are reset once their task is neither among the targets nor kept
+	Kept           []string               `protobuf:"bytes,18,rep,name=kept,proto3" json:"kept,omitempty"`                                           // with for_role: ids of the tasks that get no new connections, but keep theirs
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -185,6 +187,20 @@ func (x *Route) GetAutoscaled() *Autoscaled {
 func (x *Route) GetAuthAutoscaled() *Autoscaled {
 	if x != nil {
 		return x.AuthAutoscaled
+	}
+	return nil
+}
+
+func (x *Route) GetForRole() bool {
+	if x != nil {
+		return x.ForRole
+	}
+	return false
+}
+
+func (x *Route) GetKept() []string {
+	if x != nil {
+		return x.Kept
 	}
 	return nil
 }
@@ -808,7 +824,7 @@ var File_engine_api_ingress_proto protoreflect.FileDescriptor
 
 const file_engine_api_ingress_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/ingress.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/route.proto\"\xbb\x04\n" +
+	"\x18engine/api/ingress.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/route.proto\"\xea\x04\n" +
 	"\x05Route\x12\x17\n" +
 	"\ahost_ip\x18\x01 \x01(\tR\x06hostIp\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12)\n" +
@@ -829,7 +845,9 @@ const file_engine_api_ingress_proto_rawDesc = "" +
 	"\n" +
 	"autoscaled\x18\x0f \x01(\v2\x13.orch.v1.AutoscaledR\n" +
 	"autoscaled\x12<\n" +
-	"\x0fauth_autoscaled\x18\x10 \x01(\v2\x13.orch.v1.AutoscaledR\x0eauthAutoscaled\"V\n" +
+	"\x0fauth_autoscaled\x18\x10 \x01(\v2\x13.orch.v1.AutoscaledR\x0eauthAutoscaled\x12\x19\n" +
+	"\bfor_role\x18\x11 \x01(\bR\aforRole\x12\x12\n" +
+	"\x04kept\x18\x12 \x03(\tR\x04kept\"V\n" +
 	"\n" +
 	"Autoscaled\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +

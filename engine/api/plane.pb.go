@@ -864,9 +864,10 @@ type NamedService struct {
 	Virtual        string                 `protobuf:"bytes,3,opt,name=virtual,proto3" json:"virtual,omitempty"` // address
 	Tasks          []*NamedTask           `protobuf:"bytes,4,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	Ports          []*PortSpec            `protobuf:"bytes,5,rep,name=ports,proto3" json:"ports,omitempty"`
-	Aliases        []string               `protobuf:"bytes,6,rep,name=aliases,proto3" json:"aliases,omitempty"`                                     // further names, for all clients in the network
-	ComposeProject string                 `protobuf:"bytes,7,opt,name=compose_project,json=composeProject,proto3" json:"compose_project,omitempty"` // as in ServiceSpec
-	NamedSince     int64                  `protobuf:"varint,8,opt,name=named_since,json=namedSince,proto3" json:"named_since,omitempty"`            // as in Service; 0: it has no names of Compose in the network
+	Aliases        []string               `protobuf:"bytes,6,rep,name=aliases,proto3" json:"aliases,omitempty"`                                                                       // further names, for all clients in the network
+	ComposeProject string                 `protobuf:"bytes,7,opt,name=compose_project,json=composeProject,proto3" json:"compose_project,omitempty"`                                   // as in ServiceSpec
+	NamedSince     int64                  `protobuf:"varint,8,opt,name=named_since,json=namedSince,proto3" json:"named_since,omitempty"`                                              // as in Service; 0: it has no names of Compose in the network
+	Roles          map[string]string      `protobuf:"bytes,9,rep,name=roles,proto3" json:"roles,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // virtual addresses by role
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -955,6 +956,13 @@ func (x *NamedService) GetNamedSince() int64 {
 		return x.NamedSince
 	}
 	return 0
+}
+
+func (x *NamedService) GetRoles() map[string]string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
 }
 
 type NamedTask struct {
@@ -1191,7 +1199,7 @@ const file_engine_api_plane_proto_rawDesc = "" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x1a\n" +
 	"\binternal\x18\x04 \x01(\bR\binternal\x12\x16\n" +
 	"\x06subnet\x18\x05 \x01(\tR\x06subnet\x121\n" +
-	"\bservices\x18\x03 \x03(\v2\x15.orch.v1.NamedServiceR\bservices\"\x89\x02\n" +
+	"\bservices\x18\x03 \x03(\v2\x15.orch.v1.NamedServiceR\bservices\"\xfb\x02\n" +
 	"\fNamedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x18\n" +
@@ -1201,7 +1209,12 @@ const file_engine_api_plane_proto_rawDesc = "" +
 	"\aaliases\x18\x06 \x03(\tR\aaliases\x12'\n" +
 	"\x0fcompose_project\x18\a \x01(\tR\x0ecomposeProject\x12\x1f\n" +
 	"\vnamed_since\x18\b \x01(\x03R\n" +
-	"namedSince\"O\n" +
+	"namedSince\x126\n" +
+	"\x05roles\x18\t \x03(\v2 .orch.v1.NamedService.RolesEntryR\x05roles\x1a8\n" +
+	"\n" +
+	"RolesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"O\n" +
 	"\tNamedTask\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\tR\x04slot\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
@@ -1234,7 +1247,7 @@ func file_engine_api_plane_proto_rawDescGZIP() []byte {
 	return file_engine_api_plane_proto_rawDescData
 }
 
-var file_engine_api_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_engine_api_plane_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_engine_api_plane_proto_goTypes = []any{
 	(*Overlay)(nil),         // 0: orch.v1.Overlay
 	(*MeshPeer)(nil),        // 1: orch.v1.MeshPeer
@@ -1252,8 +1265,9 @@ var file_engine_api_plane_proto_goTypes = []any{
 	(*NamedService)(nil),    // 13: orch.v1.NamedService
 	(*NamedTask)(nil),       // 14: orch.v1.NamedTask
 	(*NameClient)(nil),      // 15: orch.v1.NameClient
-	nil,                     // 16: orch.v1.NameClient.NetworkNamesEntry
-	(*PortSpec)(nil),        // 17: orch.v1.PortSpec
+	nil,                     // 16: orch.v1.NamedService.RolesEntry
+	nil,                     // 17: orch.v1.NameClient.NetworkNamesEntry
+	(*PortSpec)(nil),        // 18: orch.v1.PortSpec
 }
 var file_engine_api_plane_proto_depIdxs = []int32{
 	1,  // 0: orch.v1.Overlay.peers:type_name -> orch.v1.MeshPeer
@@ -1268,13 +1282,14 @@ var file_engine_api_plane_proto_depIdxs = []int32{
 	15, // 9: orch.v1.Names.clients:type_name -> orch.v1.NameClient
 	13, // 10: orch.v1.Zone.services:type_name -> orch.v1.NamedService
 	14, // 11: orch.v1.NamedService.tasks:type_name -> orch.v1.NamedTask
-	17, // 12: orch.v1.NamedService.ports:type_name -> orch.v1.PortSpec
-	16, // 13: orch.v1.NameClient.network_names:type_name -> orch.v1.NameClient.NetworkNamesEntry
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	18, // 12: orch.v1.NamedService.ports:type_name -> orch.v1.PortSpec
+	16, // 13: orch.v1.NamedService.roles:type_name -> orch.v1.NamedService.RolesEntry
+	17, // 14: orch.v1.NameClient.network_names:type_name -> orch.v1.NameClient.NetworkNamesEntry
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_plane_proto_init() }
@@ -1289,7 +1304,7 @@ func file_engine_api_plane_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_plane_proto_rawDesc), len(file_engine_api_plane_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

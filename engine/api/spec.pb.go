@@ -1007,6 +1007,7 @@ type TaskSpec struct {
 	// In a release, for a service with compose_project that is on networks of Docker: its names there, with placeholders.
 	// Docker's resolver answers the task's queries for names that the cluster doesn't have.
 	DockerAliases []string `protobuf:"bytes,50,rep,name=docker_aliases,json=dockerAliases,proto3" json:"docker_aliases,omitempty"`
+	Roles         []*Role  `protobuf:"bytes,51,rep,name=roles,proto3" json:"roles,omitempty"` // sorted by name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1363,6 +1364,74 @@ func (x *TaskSpec) GetDockerAliases() []string {
 	return nil
 }
 
+func (x *TaskSpec) GetRoles() []*Role {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+// Role is something that a task is while a check passes, such as the primary of a database. orch only observes it.
+type Role struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Check         *HealthCheck           `protobuf:"bytes,2,opt,name=check,proto3" json:"check,omitempty"`
+	Single        bool                   `protobuf:"varint,3,opt,name=single,proto3" json:"single,omitempty"` // of several tasks that have it, only the one that got it last gets its traffic
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Role) Reset() {
+	*x = Role{}
+	mi := &file_engine_api_spec_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Role) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Role) ProtoMessage() {}
+
+func (x *Role) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_spec_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Role.ProtoReflect.Descriptor instead.
+func (*Role) Descriptor() ([]byte, []int) {
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Role) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Role) GetCheck() *HealthCheck {
+	if x != nil {
+		return x.Check
+	}
+	return nil
+}
+
+func (x *Role) GetSingle() bool {
+	if x != nil {
+		return x.Single
+	}
+	return false
+}
+
 // BuildSpec says how a command makes an image on the machine that it runs on. One of context, image and command is set.
 // Paths are relative to the folder of the root playbook, with slashes.
 type BuildSpec struct {
@@ -1388,7 +1457,7 @@ type BuildSpec struct {
 
 func (x *BuildSpec) Reset() {
 	*x = BuildSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[7]
+	mi := &file_engine_api_spec_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1469,7 @@ func (x *BuildSpec) String() string {
 func (*BuildSpec) ProtoMessage() {}
 
 func (x *BuildSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[7]
+	mi := &file_engine_api_spec_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1482,7 @@ func (x *BuildSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildSpec.ProtoReflect.Descriptor instead.
 func (*BuildSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BuildSpec) GetContext() string {
@@ -1519,7 +1588,7 @@ type BuildSecret struct {
 
 func (x *BuildSecret) Reset() {
 	*x = BuildSecret{}
-	mi := &file_engine_api_spec_proto_msgTypes[8]
+	mi := &file_engine_api_spec_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1531,7 +1600,7 @@ func (x *BuildSecret) String() string {
 func (*BuildSecret) ProtoMessage() {}
 
 func (x *BuildSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[8]
+	mi := &file_engine_api_spec_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1544,7 +1613,7 @@ func (x *BuildSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildSecret.ProtoReflect.Descriptor instead.
 func (*BuildSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BuildSecret) GetId() string {
@@ -1579,7 +1648,7 @@ type PlatformImage struct {
 
 func (x *PlatformImage) Reset() {
 	*x = PlatformImage{}
-	mi := &file_engine_api_spec_proto_msgTypes[9]
+	mi := &file_engine_api_spec_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1660,7 @@ func (x *PlatformImage) String() string {
 func (*PlatformImage) ProtoMessage() {}
 
 func (x *PlatformImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[9]
+	mi := &file_engine_api_spec_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1673,7 @@ func (x *PlatformImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlatformImage.ProtoReflect.Descriptor instead.
 func (*PlatformImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PlatformImage) GetPlatform() string {
@@ -1637,7 +1706,7 @@ type Sidecar struct {
 
 func (x *Sidecar) Reset() {
 	*x = Sidecar{}
-	mi := &file_engine_api_spec_proto_msgTypes[10]
+	mi := &file_engine_api_spec_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +1718,7 @@ func (x *Sidecar) String() string {
 func (*Sidecar) ProtoMessage() {}
 
 func (x *Sidecar) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[10]
+	mi := &file_engine_api_spec_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,7 +1731,7 @@ func (x *Sidecar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sidecar.ProtoReflect.Descriptor instead.
 func (*Sidecar) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Sidecar) GetName() string {
@@ -1713,7 +1782,7 @@ type HostPort struct {
 
 func (x *HostPort) Reset() {
 	*x = HostPort{}
-	mi := &file_engine_api_spec_proto_msgTypes[11]
+	mi := &file_engine_api_spec_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1794,7 @@ func (x *HostPort) String() string {
 func (*HostPort) ProtoMessage() {}
 
 func (x *HostPort) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[11]
+	mi := &file_engine_api_spec_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1807,7 @@ func (x *HostPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostPort.ProtoReflect.Descriptor instead.
 func (*HostPort) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *HostPort) GetPort() uint32 {
@@ -1781,6 +1850,7 @@ type PortSpec struct {
 	// Connections to the published port reach the task from their client's address. The service's status names the nodes
 	// that can't do that.
 	KeepClientAddress bool   `protobuf:"varint,8,opt,name=keep_client_address,json=keepClientAddress,proto3" json:"keep_client_address,omitempty"`
+	Role              string `protobuf:"bytes,9,opt,name=role,proto3" json:"role,omitempty"` // the published port leads to the tasks with this role, instead of the ready ones
 	Origin            string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -1788,7 +1858,7 @@ type PortSpec struct {
 
 func (x *PortSpec) Reset() {
 	*x = PortSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[12]
+	mi := &file_engine_api_spec_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1800,7 +1870,7 @@ func (x *PortSpec) String() string {
 func (*PortSpec) ProtoMessage() {}
 
 func (x *PortSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[12]
+	mi := &file_engine_api_spec_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1813,7 +1883,7 @@ func (x *PortSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortSpec.ProtoReflect.Descriptor instead.
 func (*PortSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PortSpec) GetTarget() uint32 {
@@ -1872,6 +1942,13 @@ func (x *PortSpec) GetKeepClientAddress() bool {
 	return false
 }
 
+func (x *PortSpec) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
 func (x *PortSpec) GetOrigin() string {
 	if x != nil {
 		return x.Origin
@@ -1903,7 +1980,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_engine_api_spec_proto_msgTypes[13]
+	mi := &file_engine_api_spec_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1915,7 +1992,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[13]
+	mi := &file_engine_api_spec_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1928,7 +2005,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Mount) GetType() string {
@@ -2062,7 +2139,7 @@ type FileRef struct {
 
 func (x *FileRef) Reset() {
 	*x = FileRef{}
-	mi := &file_engine_api_spec_proto_msgTypes[14]
+	mi := &file_engine_api_spec_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2151,7 @@ func (x *FileRef) String() string {
 func (*FileRef) ProtoMessage() {}
 
 func (x *FileRef) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[14]
+	mi := &file_engine_api_spec_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2164,7 @@ func (x *FileRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRef.ProtoReflect.Descriptor instead.
 func (*FileRef) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FileRef) GetName() string {
@@ -2197,7 +2274,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_engine_api_spec_proto_msgTypes[15]
+	mi := &file_engine_api_spec_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2209,7 +2286,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[15]
+	mi := &file_engine_api_spec_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2222,7 +2299,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *HealthCheck) GetType() string {
@@ -2323,7 +2400,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_engine_api_spec_proto_msgTypes[16]
+	mi := &file_engine_api_spec_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2335,7 +2412,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[16]
+	mi := &file_engine_api_spec_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2348,7 +2425,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Resources) GetCpusMilli() int64 {
@@ -2407,7 +2484,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_engine_api_spec_proto_msgTypes[17]
+	mi := &file_engine_api_spec_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2419,7 +2496,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[17]
+	mi := &file_engine_api_spec_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2432,7 +2509,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Placement) GetConstraints() []string {
@@ -2476,7 +2553,7 @@ type Dependency struct {
 
 func (x *Dependency) Reset() {
 	*x = Dependency{}
-	mi := &file_engine_api_spec_proto_msgTypes[18]
+	mi := &file_engine_api_spec_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2565,7 @@ func (x *Dependency) String() string {
 func (*Dependency) ProtoMessage() {}
 
 func (x *Dependency) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[18]
+	mi := &file_engine_api_spec_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2578,7 @@ func (x *Dependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
 func (*Dependency) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Dependency) GetService() string {
@@ -2556,7 +2633,7 @@ type RolloutPolicy struct {
 
 func (x *RolloutPolicy) Reset() {
 	*x = RolloutPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[19]
+	mi := &file_engine_api_spec_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2568,7 +2645,7 @@ func (x *RolloutPolicy) String() string {
 func (*RolloutPolicy) ProtoMessage() {}
 
 func (x *RolloutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[19]
+	mi := &file_engine_api_spec_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2581,7 +2658,7 @@ func (x *RolloutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutPolicy.ProtoReflect.Descriptor instead.
 func (*RolloutPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RolloutPolicy) GetParallelism() string {
@@ -2710,7 +2787,7 @@ type RestartPolicy struct {
 
 func (x *RestartPolicy) Reset() {
 	*x = RestartPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[20]
+	mi := &file_engine_api_spec_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2722,7 +2799,7 @@ func (x *RestartPolicy) String() string {
 func (*RestartPolicy) ProtoMessage() {}
 
 func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[20]
+	mi := &file_engine_api_spec_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2735,7 +2812,7 @@ func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPolicy.ProtoReflect.Descriptor instead.
 func (*RestartPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RestartPolicy) GetCondition() string {
@@ -2800,7 +2877,7 @@ type JobPolicy struct {
 
 func (x *JobPolicy) Reset() {
 	*x = JobPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[21]
+	mi := &file_engine_api_spec_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2812,7 +2889,7 @@ func (x *JobPolicy) String() string {
 func (*JobPolicy) ProtoMessage() {}
 
 func (x *JobPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[21]
+	mi := &file_engine_api_spec_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2825,7 +2902,7 @@ func (x *JobPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPolicy.ProtoReflect.Descriptor instead.
 func (*JobPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobPolicy) GetSchedule() string {
@@ -2923,7 +3000,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_engine_api_spec_proto_msgTypes[22]
+	mi := &file_engine_api_spec_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2935,7 +3012,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[22]
+	mi := &file_engine_api_spec_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2948,7 +3025,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Probe) GetType() string {
@@ -3060,7 +3137,7 @@ type LogPolicy struct {
 
 func (x *LogPolicy) Reset() {
 	*x = LogPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[23]
+	mi := &file_engine_api_spec_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3072,7 +3149,7 @@ func (x *LogPolicy) String() string {
 func (*LogPolicy) ProtoMessage() {}
 
 func (x *LogPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[23]
+	mi := &file_engine_api_spec_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3085,7 +3162,7 @@ func (x *LogPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPolicy.ProtoReflect.Descriptor instead.
 func (*LogPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LogPolicy) GetDriver() string {
@@ -3130,7 +3207,7 @@ type NetworkSpec struct {
 
 func (x *NetworkSpec) Reset() {
 	*x = NetworkSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[24]
+	mi := &file_engine_api_spec_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3142,7 +3219,7 @@ func (x *NetworkSpec) String() string {
 func (*NetworkSpec) ProtoMessage() {}
 
 func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[24]
+	mi := &file_engine_api_spec_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3155,7 +3232,7 @@ func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSpec.ProtoReflect.Descriptor instead.
 func (*NetworkSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NetworkSpec) GetName() string {
@@ -3246,7 +3323,7 @@ type VolumeSpec struct {
 
 func (x *VolumeSpec) Reset() {
 	*x = VolumeSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[25]
+	mi := &file_engine_api_spec_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3258,7 +3335,7 @@ func (x *VolumeSpec) String() string {
 func (*VolumeSpec) ProtoMessage() {}
 
 func (x *VolumeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[25]
+	mi := &file_engine_api_spec_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3271,7 +3348,7 @@ func (x *VolumeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSpec.ProtoReflect.Descriptor instead.
 func (*VolumeSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *VolumeSpec) GetName() string {
@@ -3403,7 +3480,7 @@ type BackupSpec struct {
 
 func (x *BackupSpec) Reset() {
 	*x = BackupSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[26]
+	mi := &file_engine_api_spec_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3415,7 +3492,7 @@ func (x *BackupSpec) String() string {
 func (*BackupSpec) ProtoMessage() {}
 
 func (x *BackupSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[26]
+	mi := &file_engine_api_spec_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3505,7 @@ func (x *BackupSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSpec.ProtoReflect.Descriptor instead.
 func (*BackupSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *BackupSpec) GetTarget() string {
@@ -3543,7 +3620,7 @@ type BackupKeep struct {
 
 func (x *BackupKeep) Reset() {
 	*x = BackupKeep{}
-	mi := &file_engine_api_spec_proto_msgTypes[27]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3555,7 +3632,7 @@ func (x *BackupKeep) String() string {
 func (*BackupKeep) ProtoMessage() {}
 
 func (x *BackupKeep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[27]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3568,7 +3645,7 @@ func (x *BackupKeep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupKeep.ProtoReflect.Descriptor instead.
 func (*BackupKeep) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BackupKeep) GetHourly() uint32 {
@@ -3621,7 +3698,7 @@ type SecretSpec struct {
 
 func (x *SecretSpec) Reset() {
 	*x = SecretSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[28]
+	mi := &file_engine_api_spec_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3633,7 +3710,7 @@ func (x *SecretSpec) String() string {
 func (*SecretSpec) ProtoMessage() {}
 
 func (x *SecretSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[28]
+	mi := &file_engine_api_spec_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3646,7 +3723,7 @@ func (x *SecretSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSpec.ProtoReflect.Descriptor instead.
 func (*SecretSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SecretSpec) GetName() string {
@@ -3711,7 +3788,7 @@ type SecretSource struct {
 
 func (x *SecretSource) Reset() {
 	*x = SecretSource{}
-	mi := &file_engine_api_spec_proto_msgTypes[29]
+	mi := &file_engine_api_spec_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3723,7 +3800,7 @@ func (x *SecretSource) String() string {
 func (*SecretSource) ProtoMessage() {}
 
 func (x *SecretSource) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[29]
+	mi := &file_engine_api_spec_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3736,7 +3813,7 @@ func (x *SecretSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSource.ProtoReflect.Descriptor instead.
 func (*SecretSource) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SecretSource) GetEnv() string {
@@ -3779,7 +3856,7 @@ type EncryptedFile struct {
 
 func (x *EncryptedFile) Reset() {
 	*x = EncryptedFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[30]
+	mi := &file_engine_api_spec_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3791,7 +3868,7 @@ func (x *EncryptedFile) String() string {
 func (*EncryptedFile) ProtoMessage() {}
 
 func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[30]
+	mi := &file_engine_api_spec_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3804,7 +3881,7 @@ func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptedFile.ProtoReflect.Descriptor instead.
 func (*EncryptedFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EncryptedFile) GetPath() string {
@@ -3839,7 +3916,7 @@ type GivenSecret struct {
 
 func (x *GivenSecret) Reset() {
 	*x = GivenSecret{}
-	mi := &file_engine_api_spec_proto_msgTypes[31]
+	mi := &file_engine_api_spec_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3851,7 +3928,7 @@ func (x *GivenSecret) String() string {
 func (*GivenSecret) ProtoMessage() {}
 
 func (x *GivenSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[31]
+	mi := &file_engine_api_spec_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3864,7 +3941,7 @@ func (x *GivenSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenSecret.ProtoReflect.Descriptor instead.
 func (*GivenSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GivenSecret) GetName() string {
@@ -3895,7 +3972,7 @@ type ConfigSpec struct {
 
 func (x *ConfigSpec) Reset() {
 	*x = ConfigSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[32]
+	mi := &file_engine_api_spec_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3907,7 +3984,7 @@ func (x *ConfigSpec) String() string {
 func (*ConfigSpec) ProtoMessage() {}
 
 func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[32]
+	mi := &file_engine_api_spec_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3920,7 +3997,7 @@ func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigSpec.ProtoReflect.Descriptor instead.
 func (*ConfigSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ConfigSpec) GetName() string {
@@ -3970,7 +4047,7 @@ type Bundle struct {
 
 func (x *Bundle) Reset() {
 	*x = Bundle{}
-	mi := &file_engine_api_spec_proto_msgTypes[33]
+	mi := &file_engine_api_spec_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3982,7 +4059,7 @@ func (x *Bundle) String() string {
 func (*Bundle) ProtoMessage() {}
 
 func (x *Bundle) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[33]
+	mi := &file_engine_api_spec_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3995,7 +4072,7 @@ func (x *Bundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bundle.ProtoReflect.Descriptor instead.
 func (*Bundle) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Bundle) GetRoot() string {
@@ -4029,7 +4106,7 @@ type BundleFile struct {
 
 func (x *BundleFile) Reset() {
 	*x = BundleFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[34]
+	mi := &file_engine_api_spec_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4041,7 +4118,7 @@ func (x *BundleFile) String() string {
 func (*BundleFile) ProtoMessage() {}
 
 func (x *BundleFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[34]
+	mi := &file_engine_api_spec_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4054,7 +4131,7 @@ func (x *BundleFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleFile.ProtoReflect.Descriptor instead.
 func (*BundleFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BundleFile) GetPath() string {
@@ -4088,7 +4165,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_engine_api_spec_proto_msgTypes[35]
+	mi := &file_engine_api_spec_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4100,7 +4177,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[35]
+	mi := &file_engine_api_spec_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4113,7 +4190,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Change) GetAction() string {
@@ -4177,7 +4254,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_engine_api_spec_proto_msgTypes[36]
+	mi := &file_engine_api_spec_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4189,7 +4266,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[36]
+	mi := &file_engine_api_spec_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4202,7 +4279,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -4370,7 +4447,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fErrorPagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8d\x0f\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb8\x0f\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\aruntime\x18\x01 \x01(\tR\aruntime\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x1e\n" +
@@ -4432,7 +4509,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05build\x18+ \x01(\v2\x12.orch.v1.BuildSpecB\x04\x88\xb5\x18\vR\x05build\x124\n" +
 	"\x06images\x18, \x03(\v2\x16.orch.v1.PlatformImageB\x04\x88\xb5\x18\vR\x06images\x126\n" +
 	"\x12keep_image_volumes\x18- \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x10keepImageVolumes\x12+\n" +
-	"\x0edocker_aliases\x182 \x03(\tB\x04\x88\xb5\x18\fR\rdockerAliases\x1a6\n" +
+	"\x0edocker_aliases\x182 \x03(\tB\x04\x88\xb5\x18\fR\rdockerAliases\x12)\n" +
+	"\x05roles\x183 \x03(\v2\r.orch.v1.RoleB\x04\x88\xb5\x18\fR\x05roles\x1a6\n" +
 	"\bEnvEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4444,7 +4522,11 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fExtraHostsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf3\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"p\n" +
+	"\x04Role\x12\x18\n" +
+	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x04name\x120\n" +
+	"\x05check\x18\x02 \x01(\v2\x14.orch.v1.HealthCheckB\x04\x88\xb5\x18\fR\x05check\x12\x1c\n" +
+	"\x06single\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\x06single\"\xf3\x04\n" +
 	"\tBuildSpec\x12\x1e\n" +
 	"\acontext\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\acontext\x12$\n" +
 	"\n" +
@@ -4486,7 +4568,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\rR\x06target\x12\x1a\n" +
 	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x17\n" +
-	"\ahost_ip\x18\x04 \x01(\tR\x06hostIp\"\x92\x02\n" +
+	"\ahost_ip\x18\x04 \x01(\tR\x06hostIp\"\xac\x02\n" +
 	"\bPortSpec\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\rR\x06target\x12\x18\n" +
 	"\apublish\x18\x02 \x01(\rR\apublish\x12\x1a\n" +
@@ -4495,7 +4577,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\ahost_ip\x18\x05 \x01(\tR\x06hostIp\x12%\n" +
 	"\x0eproxy_protocol\x18\x06 \x01(\bR\rproxyProtocol\x12\x12\n" +
 	"\x04name\x18\a \x01(\tR\x04name\x128\n" +
-	"\x13keep_client_address\x18\b \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x11keepClientAddress\x12\x16\n" +
+	"\x13keep_client_address\x18\b \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x11keepClientAddress\x12\x18\n" +
+	"\x04role\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x04role\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xa9\x03\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x16\n" +
@@ -4756,7 +4839,7 @@ func file_engine_api_spec_proto_rawDescGZIP() []byte {
 	return file_engine_api_spec_proto_rawDescData
 }
 
-var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_engine_api_spec_proto_goTypes = []any{
 	(*StackSpec)(nil),           // 0: orch.v1.StackSpec
 	(*NotifySpec)(nil),          // 1: orch.v1.NotifySpec
@@ -4765,162 +4848,165 @@ var file_engine_api_spec_proto_goTypes = []any{
 	(*AlertSpec)(nil),           // 4: orch.v1.AlertSpec
 	(*RouteSpec)(nil),           // 5: orch.v1.RouteSpec
 	(*TaskSpec)(nil),            // 6: orch.v1.TaskSpec
-	(*BuildSpec)(nil),           // 7: orch.v1.BuildSpec
-	(*BuildSecret)(nil),         // 8: orch.v1.BuildSecret
-	(*PlatformImage)(nil),       // 9: orch.v1.PlatformImage
-	(*Sidecar)(nil),             // 10: orch.v1.Sidecar
-	(*HostPort)(nil),            // 11: orch.v1.HostPort
-	(*PortSpec)(nil),            // 12: orch.v1.PortSpec
-	(*Mount)(nil),               // 13: orch.v1.Mount
-	(*FileRef)(nil),             // 14: orch.v1.FileRef
-	(*HealthCheck)(nil),         // 15: orch.v1.HealthCheck
-	(*Resources)(nil),           // 16: orch.v1.Resources
-	(*Placement)(nil),           // 17: orch.v1.Placement
-	(*Dependency)(nil),          // 18: orch.v1.Dependency
-	(*RolloutPolicy)(nil),       // 19: orch.v1.RolloutPolicy
-	(*RestartPolicy)(nil),       // 20: orch.v1.RestartPolicy
-	(*JobPolicy)(nil),           // 21: orch.v1.JobPolicy
-	(*Probe)(nil),               // 22: orch.v1.Probe
-	(*LogPolicy)(nil),           // 23: orch.v1.LogPolicy
-	(*NetworkSpec)(nil),         // 24: orch.v1.NetworkSpec
-	(*VolumeSpec)(nil),          // 25: orch.v1.VolumeSpec
-	(*BackupSpec)(nil),          // 26: orch.v1.BackupSpec
-	(*BackupKeep)(nil),          // 27: orch.v1.BackupKeep
-	(*SecretSpec)(nil),          // 28: orch.v1.SecretSpec
-	(*SecretSource)(nil),        // 29: orch.v1.SecretSource
-	(*EncryptedFile)(nil),       // 30: orch.v1.EncryptedFile
-	(*GivenSecret)(nil),         // 31: orch.v1.GivenSecret
-	(*ConfigSpec)(nil),          // 32: orch.v1.ConfigSpec
-	(*Bundle)(nil),              // 33: orch.v1.Bundle
-	(*BundleFile)(nil),          // 34: orch.v1.BundleFile
-	(*Change)(nil),              // 35: orch.v1.Change
-	(*FieldChange)(nil),         // 36: orch.v1.FieldChange
-	nil,                         // 37: orch.v1.StackSpec.LabelsEntry
-	nil,                         // 38: orch.v1.ServiceSpec.LabelsEntry
-	nil,                         // 39: orch.v1.ServiceSpec.FolderCopiesEntry
-	nil,                         // 40: orch.v1.ServiceSpec.NetworkNamesEntry
-	nil,                         // 41: orch.v1.RouteSpec.HeadersEntry
-	nil,                         // 42: orch.v1.RouteSpec.RequestHeadersEntry
-	nil,                         // 43: orch.v1.RouteSpec.DigestsEntry
-	nil,                         // 44: orch.v1.RouteSpec.ErrorPagesEntry
-	nil,                         // 45: orch.v1.TaskSpec.EnvEntry
-	nil,                         // 46: orch.v1.TaskSpec.SysctlsEntry
-	nil,                         // 47: orch.v1.TaskSpec.UlimitsEntry
-	nil,                         // 48: orch.v1.TaskSpec.ExtraHostsEntry
-	nil,                         // 49: orch.v1.BuildSpec.ArgsEntry
-	nil,                         // 50: orch.v1.BuildSpec.ContextsEntry
-	nil,                         // 51: orch.v1.HealthCheck.HttpHeadersEntry
-	nil,                         // 52: orch.v1.Probe.MarginsEntry
-	nil,                         // 53: orch.v1.LogPolicy.OptionsEntry
-	nil,                         // 54: orch.v1.NetworkSpec.LabelsEntry
-	nil,                         // 55: orch.v1.VolumeSpec.OptionsEntry
-	(*durationpb.Duration)(nil), // 56: google.protobuf.Duration
-	(*Compression)(nil),         // 57: orch.v1.Compression
-	(*Sticky)(nil),              // 58: orch.v1.Sticky
-	(*TaskTls)(nil),             // 59: orch.v1.TaskTls
-	(*Cors)(nil),                // 60: orch.v1.Cors
-	(*ForwardAuth)(nil),         // 61: orch.v1.ForwardAuth
-	(*RateLimit)(nil),           // 62: orch.v1.RateLimit
+	(*Role)(nil),                // 7: orch.v1.Role
+	(*BuildSpec)(nil),           // 8: orch.v1.BuildSpec
+	(*BuildSecret)(nil),         // 9: orch.v1.BuildSecret
+	(*PlatformImage)(nil),       // 10: orch.v1.PlatformImage
+	(*Sidecar)(nil),             // 11: orch.v1.Sidecar
+	(*HostPort)(nil),            // 12: orch.v1.HostPort
+	(*PortSpec)(nil),            // 13: orch.v1.PortSpec
+	(*Mount)(nil),               // 14: orch.v1.Mount
+	(*FileRef)(nil),             // 15: orch.v1.FileRef
+	(*HealthCheck)(nil),         // 16: orch.v1.HealthCheck
+	(*Resources)(nil),           // 17: orch.v1.Resources
+	(*Placement)(nil),           // 18: orch.v1.Placement
+	(*Dependency)(nil),          // 19: orch.v1.Dependency
+	(*RolloutPolicy)(nil),       // 20: orch.v1.RolloutPolicy
+	(*RestartPolicy)(nil),       // 21: orch.v1.RestartPolicy
+	(*JobPolicy)(nil),           // 22: orch.v1.JobPolicy
+	(*Probe)(nil),               // 23: orch.v1.Probe
+	(*LogPolicy)(nil),           // 24: orch.v1.LogPolicy
+	(*NetworkSpec)(nil),         // 25: orch.v1.NetworkSpec
+	(*VolumeSpec)(nil),          // 26: orch.v1.VolumeSpec
+	(*BackupSpec)(nil),          // 27: orch.v1.BackupSpec
+	(*BackupKeep)(nil),          // 28: orch.v1.BackupKeep
+	(*SecretSpec)(nil),          // 29: orch.v1.SecretSpec
+	(*SecretSource)(nil),        // 30: orch.v1.SecretSource
+	(*EncryptedFile)(nil),       // 31: orch.v1.EncryptedFile
+	(*GivenSecret)(nil),         // 32: orch.v1.GivenSecret
+	(*ConfigSpec)(nil),          // 33: orch.v1.ConfigSpec
+	(*Bundle)(nil),              // 34: orch.v1.Bundle
+	(*BundleFile)(nil),          // 35: orch.v1.BundleFile
+	(*Change)(nil),              // 36: orch.v1.Change
+	(*FieldChange)(nil),         // 37: orch.v1.FieldChange
+	nil,                         // 38: orch.v1.StackSpec.LabelsEntry
+	nil,                         // 39: orch.v1.ServiceSpec.LabelsEntry
+	nil,                         // 40: orch.v1.ServiceSpec.FolderCopiesEntry
+	nil,                         // 41: orch.v1.ServiceSpec.NetworkNamesEntry
+	nil,                         // 42: orch.v1.RouteSpec.HeadersEntry
+	nil,                         // 43: orch.v1.RouteSpec.RequestHeadersEntry
+	nil,                         // 44: orch.v1.RouteSpec.DigestsEntry
+	nil,                         // 45: orch.v1.RouteSpec.ErrorPagesEntry
+	nil,                         // 46: orch.v1.TaskSpec.EnvEntry
+	nil,                         // 47: orch.v1.TaskSpec.SysctlsEntry
+	nil,                         // 48: orch.v1.TaskSpec.UlimitsEntry
+	nil,                         // 49: orch.v1.TaskSpec.ExtraHostsEntry
+	nil,                         // 50: orch.v1.BuildSpec.ArgsEntry
+	nil,                         // 51: orch.v1.BuildSpec.ContextsEntry
+	nil,                         // 52: orch.v1.HealthCheck.HttpHeadersEntry
+	nil,                         // 53: orch.v1.Probe.MarginsEntry
+	nil,                         // 54: orch.v1.LogPolicy.OptionsEntry
+	nil,                         // 55: orch.v1.NetworkSpec.LabelsEntry
+	nil,                         // 56: orch.v1.VolumeSpec.OptionsEntry
+	(*durationpb.Duration)(nil), // 57: google.protobuf.Duration
+	(*Compression)(nil),         // 58: orch.v1.Compression
+	(*Sticky)(nil),              // 59: orch.v1.Sticky
+	(*TaskTls)(nil),             // 60: orch.v1.TaskTls
+	(*Cors)(nil),                // 61: orch.v1.Cors
+	(*ForwardAuth)(nil),         // 62: orch.v1.ForwardAuth
+	(*RateLimit)(nil),           // 63: orch.v1.RateLimit
 }
 var file_engine_api_spec_proto_depIdxs = []int32{
 	2,  // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
-	24, // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
-	25, // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
-	28, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
-	32, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
-	37, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
+	25, // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
+	26, // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
+	29, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
+	33, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
+	38, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
 	1,  // 6: orch.v1.StackSpec.notify:type_name -> orch.v1.NotifySpec
-	56, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
+	57, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
 	6,  // 8: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
-	12, // 9: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
-	17, // 10: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
-	18, // 11: orch.v1.ServiceSpec.depends_on:type_name -> orch.v1.Dependency
-	19, // 12: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
-	19, // 13: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
-	20, // 14: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
-	38, // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
-	21, // 16: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
-	56, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
+	13, // 9: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
+	18, // 10: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
+	19, // 11: orch.v1.ServiceSpec.depends_on:type_name -> orch.v1.Dependency
+	20, // 12: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
+	20, // 13: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
+	21, // 14: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
+	39, // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
+	22, // 16: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
+	57, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
 	5,  // 18: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
 	4,  // 19: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
 	3,  // 20: orch.v1.ServiceSpec.autoscale:type_name -> orch.v1.AutoscaleSpec
-	39, // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
-	40, // 22: orch.v1.ServiceSpec.network_names:type_name -> orch.v1.ServiceSpec.NetworkNamesEntry
-	56, // 23: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
-	56, // 24: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
-	56, // 25: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
-	22, // 26: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
-	56, // 27: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
-	56, // 28: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
-	56, // 29: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
-	41, // 30: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
-	42, // 31: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
-	56, // 32: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
-	43, // 33: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
-	57, // 34: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
-	58, // 35: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
-	44, // 36: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
-	59, // 37: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
-	60, // 38: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
-	61, // 39: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
-	62, // 40: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
-	45, // 41: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
-	13, // 42: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
-	14, // 43: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
-	14, // 44: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
-	15, // 45: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
-	15, // 46: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
-	16, // 47: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
-	56, // 48: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
-	56, // 49: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
-	46, // 50: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
-	47, // 51: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
-	23, // 52: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
-	11, // 53: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
-	10, // 54: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
-	48, // 55: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
-	7,  // 56: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
-	9,  // 57: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
-	49, // 58: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
-	8,  // 59: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
-	50, // 60: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
-	6,  // 61: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
-	56, // 62: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	56, // 63: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	56, // 64: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	56, // 65: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	51, // 66: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
-	56, // 67: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
-	56, // 68: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
-	56, // 69: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
-	56, // 70: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
-	56, // 71: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	56, // 72: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
-	56, // 73: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	56, // 74: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
-	56, // 75: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
-	56, // 76: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
-	56, // 77: orch.v1.Probe.window:type_name -> google.protobuf.Duration
-	52, // 78: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
-	53, // 79: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
-	54, // 80: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
-	55, // 81: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
-	26, // 82: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
-	14, // 83: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
-	56, // 84: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
-	27, // 85: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
-	56, // 86: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
-	56, // 87: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
-	56, // 88: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
-	29, // 89: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	30, // 90: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
-	34, // 91: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	36, // 92: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	93, // [93:93] is the sub-list for method output_type
-	93, // [93:93] is the sub-list for method input_type
-	93, // [93:93] is the sub-list for extension type_name
-	93, // [93:93] is the sub-list for extension extendee
-	0,  // [0:93] is the sub-list for field type_name
+	40, // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
+	41, // 22: orch.v1.ServiceSpec.network_names:type_name -> orch.v1.ServiceSpec.NetworkNamesEntry
+	57, // 23: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
+	57, // 24: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
+	57, // 25: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
+	23, // 26: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
+	57, // 27: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
+	57, // 28: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
+	57, // 29: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
+	42, // 30: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
+	43, // 31: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
+	57, // 32: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
+	44, // 33: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
+	58, // 34: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
+	59, // 35: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
+	45, // 36: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
+	60, // 37: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
+	61, // 38: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
+	62, // 39: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
+	63, // 40: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
+	46, // 41: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
+	14, // 42: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
+	15, // 43: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
+	15, // 44: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
+	16, // 45: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
+	16, // 46: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
+	17, // 47: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
+	57, // 48: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
+	57, // 49: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
+	47, // 50: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
+	48, // 51: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
+	24, // 52: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
+	12, // 53: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
+	11, // 54: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
+	49, // 55: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
+	8,  // 56: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
+	10, // 57: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
+	7,  // 58: orch.v1.TaskSpec.roles:type_name -> orch.v1.Role
+	16, // 59: orch.v1.Role.check:type_name -> orch.v1.HealthCheck
+	50, // 60: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
+	9,  // 61: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
+	51, // 62: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
+	6,  // 63: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
+	57, // 64: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	57, // 65: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	57, // 66: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	57, // 67: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	52, // 68: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
+	57, // 69: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
+	57, // 70: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
+	57, // 71: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
+	57, // 72: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
+	57, // 73: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	57, // 74: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
+	57, // 75: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	57, // 76: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
+	57, // 77: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
+	57, // 78: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
+	57, // 79: orch.v1.Probe.window:type_name -> google.protobuf.Duration
+	53, // 80: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
+	54, // 81: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
+	55, // 82: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
+	56, // 83: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
+	27, // 84: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
+	15, // 85: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
+	57, // 86: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
+	28, // 87: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
+	57, // 88: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
+	57, // 89: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
+	57, // 90: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
+	30, // 91: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	31, // 92: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	35, // 93: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	37, // 94: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
+	95, // [95:95] is the sub-list for method output_type
+	95, // [95:95] is the sub-list for method input_type
+	95, // [95:95] is the sub-list for extension type_name
+	95, // [95:95] is the sub-list for extension extendee
+	0,  // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }
@@ -4930,14 +5016,14 @@ func file_engine_api_spec_proto_init() {
 	}
 	file_engine_api_route_proto_init()
 	file_engine_api_since_proto_init()
-	file_engine_api_spec_proto_msgTypes[22].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_spec_proto_rawDesc), len(file_engine_api_spec_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   56,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

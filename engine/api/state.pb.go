@@ -2325,6 +2325,7 @@ type Service struct {
 	Tolerated         bool                   `protobuf:"varint,21,opt,name=tolerated,proto3" json:"tolerated,omitempty"` // a rollback has set this job's version, so its failure holds up no service
 	// With spec.compose_project: since when it has had its names on each network, in Unix nanoseconds by network name.
 	NamedSince    map[string]int64 `protobuf:"bytes,25,rep,name=named_since,json=namedSince,proto3" json:"named_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Roles         []*ServiceRole   `protobuf:"bytes,26,rep,name=roles,proto3" json:"roles,omitempty"` // of all its versions, sorted by name; Apply sets them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2513,6 +2514,75 @@ func (x *Service) GetNamedSince() map[string]int64 {
 	return nil
 }
 
+func (x *Service) GetRoles() []*ServiceRole {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+// ServiceRole is where the traffic for a role is sent.
+type ServiceRole struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Single bool                   `protobuf:"varint,2,opt,name=single,proto3" json:"single,omitempty"` // as in Role, of the service's spec if that has the role
+	// Virtual addresses by network name; in the endpoint table, by network id.
+	Addresses     map[string]string `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceRole) Reset() {
+	*x = ServiceRole{}
+	mi := &file_engine_api_state_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceRole) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceRole) ProtoMessage() {}
+
+func (x *ServiceRole) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_state_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceRole.ProtoReflect.Descriptor instead.
+func (*ServiceRole) Descriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ServiceRole) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ServiceRole) GetSingle() bool {
+	if x != nil {
+		return x.Single
+	}
+	return false
+}
+
+func (x *ServiceRole) GetAddresses() map[string]string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
 // Scale is the count of a service with autoscale. It is no part of a release.
 type Scale struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2525,7 +2595,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2537,7 +2607,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2550,7 +2620,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Scale) GetCount() int32 {
@@ -2592,7 +2662,7 @@ type ScaleChange struct {
 
 func (x *ScaleChange) Reset() {
 	*x = ScaleChange{}
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2604,7 +2674,7 @@ func (x *ScaleChange) String() string {
 func (*ScaleChange) ProtoMessage() {}
 
 func (x *ScaleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2617,7 +2687,7 @@ func (x *ScaleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleChange.ProtoReflect.Descriptor instead.
 func (*ScaleChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ScaleChange) GetKind() string {
@@ -2695,7 +2765,7 @@ type Alert struct {
 
 func (x *Alert) Reset() {
 	*x = Alert{}
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2707,7 +2777,7 @@ func (x *Alert) String() string {
 func (*Alert) ProtoMessage() {}
 
 func (x *Alert) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2720,7 +2790,7 @@ func (x *Alert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alert.ProtoReflect.Descriptor instead.
 func (*Alert) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Alert) GetName() string {
@@ -2771,7 +2841,7 @@ type JobRun struct {
 
 func (x *JobRun) Reset() {
 	*x = JobRun{}
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +2853,7 @@ func (x *JobRun) String() string {
 func (*JobRun) ProtoMessage() {}
 
 func (x *JobRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +2866,7 @@ func (x *JobRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRun.ProtoReflect.Descriptor instead.
 func (*JobRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobRun) GetNumber() uint64 {
@@ -2924,7 +2994,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2936,7 +3006,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2949,7 +3019,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Version) GetId() string {
@@ -3002,7 +3072,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3014,7 +3084,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3027,7 +3097,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Slot) GetId() string {
@@ -3163,14 +3233,16 @@ type Task struct {
 	// Jobs: when its run times out. An agent that knows this field stops the task then, even without an engine.
 	Deadline *timestamppb.Timestamp `protobuf:"bytes,36,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	// Set for the task of `orch console`. It has a version of its own, and only borrows the name and data of its slot.
-	Console       *TaskConsole `protobuf:"bytes,37,opt,name=console,proto3" json:"console,omitempty"`
+	Console *TaskConsole `protobuf:"bytes,37,opt,name=console,proto3" json:"console,omitempty"`
+	// For each of status.roles, the index of the log entry that first reported it. Apply sets it.
+	RoleSince     map[string]uint64 `protobuf:"bytes,45,rep,name=role_since,json=roleSince,proto3" json:"role_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3182,7 +3254,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3195,7 +3267,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Task) GetId() string {
@@ -3457,6 +3529,13 @@ func (x *Task) GetConsole() *TaskConsole {
 	return nil
 }
 
+func (x *Task) GetRoleSince() map[string]uint64 {
+	if x != nil {
+		return x.RoleSince
+	}
+	return nil
+}
+
 // TaskConsole marks a task that runs an operator's command for as long as a tunnel lasts.
 type TaskConsole struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3467,7 +3546,7 @@ type TaskConsole struct {
 
 func (x *TaskConsole) Reset() {
 	*x = TaskConsole{}
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3479,7 +3558,7 @@ func (x *TaskConsole) String() string {
 func (*TaskConsole) ProtoMessage() {}
 
 func (x *TaskConsole) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3492,7 +3571,7 @@ func (x *TaskConsole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskConsole.ProtoReflect.Descriptor instead.
 func (*TaskConsole) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TaskConsole) GetOperator() string {
@@ -3514,7 +3593,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3526,7 +3605,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3539,7 +3618,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Revision) GetId() string {
@@ -3576,7 +3655,7 @@ type Phrase struct {
 
 func (x *Phrase) Reset() {
 	*x = Phrase{}
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3588,7 +3667,7 @@ func (x *Phrase) String() string {
 func (*Phrase) ProtoMessage() {}
 
 func (x *Phrase) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3601,7 +3680,7 @@ func (x *Phrase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Phrase.ProtoReflect.Descriptor instead.
 func (*Phrase) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Phrase) GetCode() string {
@@ -3638,7 +3717,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3650,7 +3729,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3663,7 +3742,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Wait) GetReason() string {
@@ -3728,14 +3807,16 @@ type TaskStatus struct {
 	// is the last one known then, and the task isn't ready.
 	UnobservedSince *timestamppb.Timestamp `protobuf:"bytes,23,opt,name=unobserved_since,json=unobservedSince,proto3" json:"unobserved_since,omitempty"`
 	// A hash of its image's layers and command. Unlike image_id, it is the same in all of Docker's stores; 0: unknown.
-	ImageContent  uint64 `protobuf:"fixed64,24,opt,name=image_content,json=imageContent,proto3" json:"image_content,omitempty"`
+	ImageContent uint64 `protobuf:"fixed64,24,opt,name=image_content,json=imageContent,proto3" json:"image_content,omitempty"`
+	// The roles whose checks pass, sorted. state.Roles says which of them the task holds.
+	Roles         []string `protobuf:"bytes,25,rep,name=roles,proto3" json:"roles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3747,7 +3828,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3760,7 +3841,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TaskStatus) GetTaskId() string {
@@ -3931,6 +4012,13 @@ func (x *TaskStatus) GetImageContent() uint64 {
 	return 0
 }
 
+func (x *TaskStatus) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
 // SidecarStatus is the status of a task's sidecar.
 type SidecarStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3947,7 +4035,7 @@ type SidecarStatus struct {
 
 func (x *SidecarStatus) Reset() {
 	*x = SidecarStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3959,7 +4047,7 @@ func (x *SidecarStatus) String() string {
 func (*SidecarStatus) ProtoMessage() {}
 
 func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3972,7 +4060,7 @@ func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SidecarStatus.ProtoReflect.Descriptor instead.
 func (*SidecarStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SidecarStatus) GetName() string {
@@ -4035,7 +4123,7 @@ type ReportStatus struct {
 
 func (x *ReportStatus) Reset() {
 	*x = ReportStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4047,7 +4135,7 @@ func (x *ReportStatus) String() string {
 func (*ReportStatus) ProtoMessage() {}
 
 func (x *ReportStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4060,7 +4148,7 @@ func (x *ReportStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStatus.ProtoReflect.Descriptor instead.
 func (*ReportStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReportStatus) GetNodeId() string {
@@ -4114,7 +4202,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4126,7 +4214,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4139,7 +4227,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Rollout) GetId() string {
@@ -4375,7 +4463,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4387,7 +4475,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4400,7 +4488,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Op) GetSeq() uint64 {
@@ -4647,7 +4735,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4659,7 +4747,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4672,7 +4760,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Sample) GetAt() *timestamppb.Timestamp {
@@ -4732,7 +4820,7 @@ type SecretValue struct {
 
 func (x *SecretValue) Reset() {
 	*x = SecretValue{}
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4744,7 +4832,7 @@ func (x *SecretValue) String() string {
 func (*SecretValue) ProtoMessage() {}
 
 func (x *SecretValue) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4757,7 +4845,7 @@ func (x *SecretValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretValue.ProtoReflect.Descriptor instead.
 func (*SecretValue) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SecretValue) GetId() string {
@@ -4903,7 +4991,7 @@ type SecretRotation struct {
 
 func (x *SecretRotation) Reset() {
 	*x = SecretRotation{}
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4915,7 +5003,7 @@ func (x *SecretRotation) String() string {
 func (*SecretRotation) ProtoMessage() {}
 
 func (x *SecretRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4928,7 +5016,7 @@ func (x *SecretRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotation.ProtoReflect.Descriptor instead.
 func (*SecretRotation) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SecretRotation) GetName() string {
@@ -5040,7 +5128,7 @@ type SecretRotationStep struct {
 
 func (x *SecretRotationStep) Reset() {
 	*x = SecretRotationStep{}
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5052,7 +5140,7 @@ func (x *SecretRotationStep) String() string {
 func (*SecretRotationStep) ProtoMessage() {}
 
 func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5065,7 +5153,7 @@ func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStep.ProtoReflect.Descriptor instead.
 func (*SecretRotationStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SecretRotationStep) GetStack() string {
@@ -5136,7 +5224,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5148,7 +5236,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5161,7 +5249,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AuditEntry) GetNumber() uint64 {
@@ -5250,7 +5338,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5262,7 +5350,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5275,7 +5363,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Webhook) GetName() string {
@@ -5397,7 +5485,7 @@ type RouteSettings struct {
 
 func (x *RouteSettings) Reset() {
 	*x = RouteSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5409,7 +5497,7 @@ func (x *RouteSettings) String() string {
 func (*RouteSettings) ProtoMessage() {}
 
 func (x *RouteSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5422,7 +5510,7 @@ func (x *RouteSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettings.ProtoReflect.Descriptor instead.
 func (*RouteSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RouteSettings) GetHttpPort() uint32 {
@@ -5515,7 +5603,7 @@ type DnsSettings struct {
 
 func (x *DnsSettings) Reset() {
 	*x = DnsSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5527,7 +5615,7 @@ func (x *DnsSettings) String() string {
 func (*DnsSettings) ProtoMessage() {}
 
 func (x *DnsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5540,7 +5628,7 @@ func (x *DnsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsSettings.ProtoReflect.Descriptor instead.
 func (*DnsSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DnsSettings) GetServer() string {
@@ -5583,7 +5671,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5595,7 +5683,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5608,7 +5696,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DnsRecord) GetName() string {
@@ -5645,7 +5733,7 @@ type AcmeDirectory struct {
 
 func (x *AcmeDirectory) Reset() {
 	*x = AcmeDirectory{}
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5657,7 +5745,7 @@ func (x *AcmeDirectory) String() string {
 func (*AcmeDirectory) ProtoMessage() {}
 
 func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5670,7 +5758,7 @@ func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeDirectory.ProtoReflect.Descriptor instead.
 func (*AcmeDirectory) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AcmeDirectory) GetUrl() string {
@@ -5718,7 +5806,7 @@ type Issuer struct {
 
 func (x *Issuer) Reset() {
 	*x = Issuer{}
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5730,7 +5818,7 @@ func (x *Issuer) String() string {
 func (*Issuer) ProtoMessage() {}
 
 func (x *Issuer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5743,7 +5831,7 @@ func (x *Issuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Issuer.ProtoReflect.Descriptor instead.
 func (*Issuer) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Issuer) GetId() string {
@@ -5820,7 +5908,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5832,7 +5920,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5845,7 +5933,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Certificate) GetName() string {
@@ -5961,7 +6049,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5973,7 +6061,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5986,7 +6074,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TicketKeys) GetKeys() [][]byte {
@@ -6032,7 +6120,7 @@ type CertificateOrder struct {
 
 func (x *CertificateOrder) Reset() {
 	*x = CertificateOrder{}
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6044,7 +6132,7 @@ func (x *CertificateOrder) String() string {
 func (*CertificateOrder) ProtoMessage() {}
 
 func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6057,7 +6145,7 @@ func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateOrder.ProtoReflect.Descriptor instead.
 func (*CertificateOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CertificateOrder) GetIssuer() string {
@@ -6151,7 +6239,7 @@ type CertificateFailure struct {
 
 func (x *CertificateFailure) Reset() {
 	*x = CertificateFailure{}
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6163,7 +6251,7 @@ func (x *CertificateFailure) String() string {
 func (*CertificateFailure) ProtoMessage() {}
 
 func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6176,7 +6264,7 @@ func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFailure.ProtoReflect.Descriptor instead.
 func (*CertificateFailure) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CertificateFailure) GetIssuer() string {
@@ -6472,7 +6560,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\ttolerated\x18\x06 \x01(\bB\x04\x88\xb5\x18\x02R\ttolerated\x12\x1e\n" +
 	"\askipped\x18\a \x01(\bB\x04\x88\xb5\x18\x02R\askipped\x12:\n" +
 	"\rreason_phrase\x18\b \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12\x18\n" +
-	"\x04kept\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x04kept\"\xc3\b\n" +
+	"\x04kept\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x04kept\"\xf5\b\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x12\n" +
@@ -6502,13 +6590,21 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05scale\x18\x14 \x01(\v2\x0e.orch.v1.ScaleB\x04\x88\xb5\x18\vR\x05scale\x12\"\n" +
 	"\ttolerated\x18\x15 \x01(\bB\x04\x88\xb5\x18\fR\ttolerated\x12G\n" +
 	"\vnamed_since\x18\x19 \x03(\v2 .orch.v1.Service.NamedSinceEntryB\x04\x88\xb5\x18\fR\n" +
-	"namedSince\x1a<\n" +
+	"namedSince\x120\n" +
+	"\x05roles\x18\x1a \x03(\v2\x14.orch.v1.ServiceRoleB\x04\x88\xb5\x18\fR\x05roles\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fNamedSinceEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"w\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xcc\x01\n" +
+	"\vServiceRole\x12\x18\n" +
+	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x04name\x12\x1c\n" +
+	"\x06single\x18\x02 \x01(\bB\x04\x88\xb5\x18\fR\x06single\x12G\n" +
+	"\taddresses\x18\x03 \x03(\v2#.orch.v1.ServiceRole.AddressesEntryB\x04\x88\xb5\x18\fR\taddresses\x1a<\n" +
+	"\x0eAddressesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"w\n" +
 	"\x05Scale\x12\x1a\n" +
 	"\x05count\x18\x01 \x01(\x05B\x04\x88\xb5\x18\vR\x05count\x12\x1c\n" +
 	"\x06pinned\x18\x02 \x01(\bB\x04\x88\xb5\x18\vR\x06pinned\x124\n" +
@@ -6567,7 +6663,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x03run\x18\n" +
 	" \x01(\x04R\x03run\x12\x14\n" +
 	"\x05group\x18\v \x01(\tR\x05group\x12\"\n" +
-	"\tabandoned\x18\f \x01(\tB\x04\x88\xb5\x18\x04R\tabandoned\"\xfe\f\n" +
+	"\tabandoned\x18\f \x01(\tB\x04\x88\xb5\x18\x04R\tabandoned\"\xff\r\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -6615,11 +6711,16 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\aretried\x18\" \x01(\bB\x04\x88\xb5\x18\vR\aretried\x12\x1a\n" +
 	"\x03cut\x18# \x01(\rB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x03cut\x12<\n" +
 	"\bdeadline\x18$ \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\bdeadline\x124\n" +
-	"\aconsole\x18% \x01(\v2\x14.orch.v1.TaskConsoleB\x04\x88\xb5\x18\fR\aconsole\x1a<\n" +
+	"\aconsole\x18% \x01(\v2\x14.orch.v1.TaskConsoleB\x04\x88\xb5\x18\fR\aconsole\x12A\n" +
+	"\n" +
+	"role_since\x18- \x03(\v2\x1c.orch.v1.Task.RoleSinceEntryB\x04\x88\xb5\x18\fR\troleSince\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10GenerationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a<\n" +
+	"\x0eRoleSinceEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"/\n" +
 	"\vTaskConsole\x12 \n" +
@@ -6639,7 +6740,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x126\n" +
 	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12:\n" +
-	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x8f\t\n" +
+	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\xab\t\n" +
 	"\n" +
 	"TaskStatus\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
@@ -6675,7 +6776,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x90\xb5\x18\x01R\vreloadError\x12<\n" +
 	"\x0emessage_phrase\x18\x16 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\rmessagePhrase\x12O\n" +
 	"\x10unobserved_since\x18\x17 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x0funobservedSince\x12-\n" +
-	"\rimage_content\x18\x18 \x01(\x06B\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fimageContent\"\xeb\x01\n" +
+	"\rimage_content\x18\x18 \x01(\x06B\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fimageContent\x12\x1a\n" +
+	"\x05roles\x18\x19 \x03(\tB\x04\x88\xb5\x18\fR\x05roles\"\xeb\x01\n" +
 	"\rSidecarStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12(\n" +
@@ -6969,7 +7071,7 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
@@ -6994,221 +7096,227 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*Source)(nil),                // 20: orch.v1.Source
 	(*ReleaseStep)(nil),           // 21: orch.v1.ReleaseStep
 	(*Service)(nil),               // 22: orch.v1.Service
-	(*Scale)(nil),                 // 23: orch.v1.Scale
-	(*ScaleChange)(nil),           // 24: orch.v1.ScaleChange
-	(*Alert)(nil),                 // 25: orch.v1.Alert
-	(*JobRun)(nil),                // 26: orch.v1.JobRun
-	(*Version)(nil),               // 27: orch.v1.Version
-	(*Slot)(nil),                  // 28: orch.v1.Slot
-	(*Task)(nil),                  // 29: orch.v1.Task
-	(*TaskConsole)(nil),           // 30: orch.v1.TaskConsole
-	(*Revision)(nil),              // 31: orch.v1.Revision
-	(*Phrase)(nil),                // 32: orch.v1.Phrase
-	(*Wait)(nil),                  // 33: orch.v1.Wait
-	(*TaskStatus)(nil),            // 34: orch.v1.TaskStatus
-	(*SidecarStatus)(nil),         // 35: orch.v1.SidecarStatus
-	(*ReportStatus)(nil),          // 36: orch.v1.ReportStatus
-	(*Rollout)(nil),               // 37: orch.v1.Rollout
-	(*Op)(nil),                    // 38: orch.v1.Op
-	(*Sample)(nil),                // 39: orch.v1.Sample
-	(*SecretValue)(nil),           // 40: orch.v1.SecretValue
-	(*SecretRotation)(nil),        // 41: orch.v1.SecretRotation
-	(*SecretRotationStep)(nil),    // 42: orch.v1.SecretRotationStep
-	(*AuditEntry)(nil),            // 43: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 44: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 45: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 46: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 47: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 48: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 49: orch.v1.Issuer
-	(*Certificate)(nil),           // 50: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 51: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 52: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 53: orch.v1.CertificateFailure
-	nil,                           // 54: orch.v1.Lineage.AncestorsEntry
-	nil,                           // 55: orch.v1.Node.LabelsEntry
-	nil,                           // 56: orch.v1.Stack.TakenOverEntry
-	nil,                           // 57: orch.v1.Release.OriginsEntry
-	nil,                           // 58: orch.v1.Source.ServicesEntry
-	nil,                           // 59: orch.v1.Service.AddressesEntry
-	nil,                           // 60: orch.v1.Service.NamedSinceEntry
-	nil,                           // 61: orch.v1.Task.AddressesEntry
-	nil,                           // 62: orch.v1.Task.GenerationsEntry
-	nil,                           // 63: orch.v1.Revision.DigestsEntry
-	nil,                           // 64: orch.v1.Op.PlacesEntry
-	(*timestamppb.Timestamp)(nil), // 65: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 66: google.protobuf.Duration
-	(*CiRun)(nil),                 // 67: orch.v1.CiRun
-	(*NetworkSpec)(nil),           // 68: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 69: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 70: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 71: orch.v1.Load
-	(*TaskSpec)(nil),              // 72: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 73: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 74: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 75: orch.v1.Probe
-	(*Change)(nil),                // 76: orch.v1.Change
-	(*Tracing)(nil),               // 77: orch.v1.Tracing
-	(*Maintenance)(nil),           // 78: orch.v1.Maintenance
+	(*ServiceRole)(nil),           // 23: orch.v1.ServiceRole
+	(*Scale)(nil),                 // 24: orch.v1.Scale
+	(*ScaleChange)(nil),           // 25: orch.v1.ScaleChange
+	(*Alert)(nil),                 // 26: orch.v1.Alert
+	(*JobRun)(nil),                // 27: orch.v1.JobRun
+	(*Version)(nil),               // 28: orch.v1.Version
+	(*Slot)(nil),                  // 29: orch.v1.Slot
+	(*Task)(nil),                  // 30: orch.v1.Task
+	(*TaskConsole)(nil),           // 31: orch.v1.TaskConsole
+	(*Revision)(nil),              // 32: orch.v1.Revision
+	(*Phrase)(nil),                // 33: orch.v1.Phrase
+	(*Wait)(nil),                  // 34: orch.v1.Wait
+	(*TaskStatus)(nil),            // 35: orch.v1.TaskStatus
+	(*SidecarStatus)(nil),         // 36: orch.v1.SidecarStatus
+	(*ReportStatus)(nil),          // 37: orch.v1.ReportStatus
+	(*Rollout)(nil),               // 38: orch.v1.Rollout
+	(*Op)(nil),                    // 39: orch.v1.Op
+	(*Sample)(nil),                // 40: orch.v1.Sample
+	(*SecretValue)(nil),           // 41: orch.v1.SecretValue
+	(*SecretRotation)(nil),        // 42: orch.v1.SecretRotation
+	(*SecretRotationStep)(nil),    // 43: orch.v1.SecretRotationStep
+	(*AuditEntry)(nil),            // 44: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 45: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 46: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 47: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 48: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 49: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 50: orch.v1.Issuer
+	(*Certificate)(nil),           // 51: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 52: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 53: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 54: orch.v1.CertificateFailure
+	nil,                           // 55: orch.v1.Lineage.AncestorsEntry
+	nil,                           // 56: orch.v1.Node.LabelsEntry
+	nil,                           // 57: orch.v1.Stack.TakenOverEntry
+	nil,                           // 58: orch.v1.Release.OriginsEntry
+	nil,                           // 59: orch.v1.Source.ServicesEntry
+	nil,                           // 60: orch.v1.Service.AddressesEntry
+	nil,                           // 61: orch.v1.Service.NamedSinceEntry
+	nil,                           // 62: orch.v1.ServiceRole.AddressesEntry
+	nil,                           // 63: orch.v1.Task.AddressesEntry
+	nil,                           // 64: orch.v1.Task.GenerationsEntry
+	nil,                           // 65: orch.v1.Task.RoleSinceEntry
+	nil,                           // 66: orch.v1.Revision.DigestsEntry
+	nil,                           // 67: orch.v1.Op.PlacesEntry
+	(*timestamppb.Timestamp)(nil), // 68: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 69: google.protobuf.Duration
+	(*CiRun)(nil),                 // 70: orch.v1.CiRun
+	(*NetworkSpec)(nil),           // 71: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 72: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 73: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 74: orch.v1.Load
+	(*TaskSpec)(nil),              // 75: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 76: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 77: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 78: orch.v1.Probe
+	(*Change)(nil),                // 79: orch.v1.Change
+	(*Tracing)(nil),               // 80: orch.v1.Tracing
+	(*Maintenance)(nil),           // 81: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	65,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
 	6,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
 	8,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	4,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	3,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	65,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
-	54,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	68,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	55,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
 	5,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	66,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	69,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
 	7,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
 	7,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
 	7,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	65,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	65,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	65,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	65,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	65,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	65,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	67,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	65,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	65,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	55,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	68,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	68,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	68,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	68,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	68,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	68,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	68,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	56,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
 	12,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	65,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	65,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
-	32,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
+	68,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	33,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
 	16,  // 26: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	65,  // 27: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	68,  // 27: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
 	13,  // 28: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
 	14,  // 29: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	68,  // 30: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	65,  // 31: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 30: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	68,  // 31: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
 	17,  // 32: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	65,  // 33: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	56,  // 34: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	65,  // 35: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	69,  // 36: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	65,  // 37: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	65,  // 38: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	68,  // 33: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	57,  // 34: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	68,  // 35: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	72,  // 36: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	68,  // 37: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 38: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
 	21,  // 39: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	57,  // 40: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	32,  // 41: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	32,  // 42: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	58,  // 40: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	33,  // 41: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	33,  // 42: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
 	20,  // 43: orch.v1.Release.source:type_name -> orch.v1.Source
-	58,  // 44: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
-	32,  // 45: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	70,  // 46: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	70,  // 47: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	65,  // 48: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	65,  // 49: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	26,  // 50: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	59,  // 51: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	26,  // 52: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	26,  // 53: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	25,  // 54: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	65,  // 55: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	23,  // 56: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	60,  // 57: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
-	24,  // 58: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	65,  // 59: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	32,  // 60: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	71,  // 61: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	65,  // 62: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	65,  // 63: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	65,  // 64: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	65,  // 65: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	65,  // 66: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	32,  // 67: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	72,  // 68: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 69: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	33,  // 70: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	34,  // 71: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	65,  // 72: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	65,  // 73: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	65,  // 74: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	61,  // 75: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	65,  // 76: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	31,  // 77: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	32,  // 78: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	32,  // 79: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	32,  // 80: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	32,  // 81: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	62,  // 82: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	65,  // 83: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	30,  // 84: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	63,  // 85: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	65,  // 86: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	32,  // 87: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	65,  // 88: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	65,  // 89: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	32,  // 90: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 91: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	65,  // 92: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	65,  // 93: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	65,  // 94: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	65,  // 95: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	65,  // 96: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	35,  // 97: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	73,  // 98: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	65,  // 99: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	32,  // 100: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	65,  // 101: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	0,   // 102: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	65,  // 103: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	34,  // 104: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	74,  // 105: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	65,  // 106: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	65,  // 107: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	38,  // 108: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	65,  // 109: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	70,  // 110: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	70,  // 111: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	32,  // 112: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	66,  // 113: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	65,  // 114: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	65,  // 115: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	65,  // 116: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	66,  // 117: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	75,  // 118: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	66,  // 119: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	39,  // 120: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	11,  // 121: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	64,  // 122: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	32,  // 123: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	65,  // 124: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	65,  // 125: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	65,  // 126: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	65,  // 127: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	42,  // 128: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	76,  // 129: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	65,  // 130: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	67,  // 131: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	65,  // 132: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	48,  // 133: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	46,  // 134: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	77,  // 135: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	78,  // 136: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	53,  // 137: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	53,  // 138: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	65,  // 139: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	65,  // 140: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	52,  // 141: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	53,  // 142: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	65,  // 143: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	47,  // 144: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	65,  // 145: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	65,  // 146: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	65,  // 147: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	65,  // 148: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	65,  // 149: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	65,  // 150: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	20,  // 151: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	152, // [152:152] is the sub-list for method output_type
-	152, // [152:152] is the sub-list for method input_type
-	152, // [152:152] is the sub-list for extension type_name
-	152, // [152:152] is the sub-list for extension extendee
-	0,   // [0:152] is the sub-list for field type_name
+	59,  // 44: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	33,  // 45: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	73,  // 46: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	73,  // 47: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	68,  // 48: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 49: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	27,  // 50: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	60,  // 51: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	27,  // 52: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	27,  // 53: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	26,  // 54: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	68,  // 55: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	24,  // 56: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	61,  // 57: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	23,  // 58: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
+	62,  // 59: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	25,  // 60: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	68,  // 61: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	33,  // 62: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	74,  // 63: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	68,  // 64: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	68,  // 65: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	68,  // 66: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	68,  // 67: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	68,  // 68: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	33,  // 69: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	75,  // 70: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 71: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	34,  // 72: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	35,  // 73: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	68,  // 74: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 75: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	68,  // 76: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	63,  // 77: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	68,  // 78: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	32,  // 79: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	33,  // 80: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	33,  // 81: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	33,  // 82: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	33,  // 83: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	64,  // 84: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	68,  // 85: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	31,  // 86: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	65,  // 87: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	66,  // 88: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	68,  // 89: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	33,  // 90: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	68,  // 91: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	68,  // 92: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	33,  // 93: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 94: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	68,  // 95: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	68,  // 96: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	68,  // 97: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	68,  // 98: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	68,  // 99: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	36,  // 100: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	76,  // 101: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	68,  // 102: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	33,  // 103: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	68,  // 104: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	0,   // 105: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	68,  // 106: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	35,  // 107: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	77,  // 108: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	68,  // 109: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 110: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	39,  // 111: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	68,  // 112: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	73,  // 113: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	73,  // 114: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	33,  // 115: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	69,  // 116: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	68,  // 117: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	68,  // 118: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	68,  // 119: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	69,  // 120: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	78,  // 121: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	69,  // 122: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	40,  // 123: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	11,  // 124: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	67,  // 125: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	33,  // 126: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	68,  // 127: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	68,  // 128: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 129: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	68,  // 130: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	43,  // 131: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	79,  // 132: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	68,  // 133: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	70,  // 134: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	68,  // 135: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	49,  // 136: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	47,  // 137: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	80,  // 138: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	81,  // 139: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	54,  // 140: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	54,  // 141: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	68,  // 142: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	68,  // 143: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	53,  // 144: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	54,  // 145: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	68,  // 146: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	48,  // 147: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	68,  // 148: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	68,  // 149: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 150: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	68,  // 151: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	68,  // 152: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	68,  // 153: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	20,  // 154: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	155, // [155:155] is the sub-list for method output_type
+	155, // [155:155] is the sub-list for method input_type
+	155, // [155:155] is the sub-list for extension type_name
+	155, // [155:155] is the sub-list for extension extendee
+	0,   // [0:155] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -7224,14 +7332,14 @@ func file_engine_api_state_proto_init() {
 	file_engine_api_team_proto_init()
 	file_engine_api_state_proto_msgTypes[0].OneofWrappers = []any{}
 	file_engine_api_state_proto_msgTypes[10].OneofWrappers = []any{}
-	file_engine_api_state_proto_msgTypes[37].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[38].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   63,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

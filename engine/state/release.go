@@ -279,6 +279,6 @@ func shallowService(s *api.Service) *api.Service {
 		RolloutId: s.RolloutId, Removed: s.Removed, CreatedAt: s.CreatedAt, UpdatedAt: s.UpdatedAt,
 		Run: s.Run, StableRelease: s.StableRelease, Addresses: s.Addresses, DeclaredRun: s.DeclaredRun,
 		EndedRuns: s.EndedRuns, Alerts: s.Alerts, ScheduleChangedAt: s.ScheduleChangedAt, Scale: s.Scale,
-		Tolerated: s.Tolerated, NamedSince: s.NamedSince,
+		Tolerated: s.Tolerated, NamedSince: s.NamedSince, Roles: s.Roles,
 	}
 }

@@ -58,7 +58,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 		elsewhere: "resources images docker_aliases",
 		// Users and groups only matter for what is mounted. extra_hosts only names addresses that the task can connect
 		// to anyway.
-		harmless: "entrypoint command user workdir hostname health liveness stop_signal stop_grace drain init " +
+		harmless: "entrypoint command user workdir hostname health liveness roles stop_signal stop_grace drain init " +
 			"cap_drop shm_size read_only tty generation extra_hosts group_add dns_search stdin keep_image_volumes",
 	},
 	// Builds and the sources of secrets run on the operator's own machine.
@@ -72,7 +72,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"HostPort":      {examined: "port protocol", harmless: "target host_ip"},
 	"PortSpec": {
 		examined: "publish protocol mode host_ip",
-		harmless: "target proxy_protocol name keep_client_address",
+		harmless: "target proxy_protocol name keep_client_address role",
 	},
 	"Mount": {
 		examined: "type source read_only create",
@@ -83,6 +83,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 		harmless: "path mode digest value_only on_change default_mode writable folder is_link is_folder content",
 	},
 	// A health check only connects to its task, and follows no redirect.
+	"Role": {harmless: "name check single"},
 	"HealthCheck": {
 		harmless: "type http_path port http_status command interval timeout retries start_period start_interval " +
 			"http_headers",
