@@ -1809,6 +1809,7 @@ type ServiceStatus struct {
 	NextStart   *NextStart        `protobuf:"bytes,28,opt,name=next_start,json=nextStart,proto3" json:"next_start,omitempty"` // set if it waits for a request or its schedule, and something restricts that start
 	// The published ports and routes that services of other running stacks have too, in words, by their ids.
 	Conflicts     map[string]string `protobuf:"bytes,29,rep,name=conflicts,proto3" json:"conflicts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Roles         []*RoleStatus     `protobuf:"bytes,30,rep,name=roles,proto3" json:"roles,omitempty"` // sorted by name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2046,6 +2047,74 @@ func (x *ServiceStatus) GetConflicts() map[string]string {
 	return nil
 }
 
+func (x *ServiceStatus) GetRoles() []*RoleStatus {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+// RoleStatus says which tasks have a role of their service.
+type RoleStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Single        bool                   `protobuf:"varint,2,opt,name=single,proto3" json:"single,omitempty"`
+	Tasks         []string               `protobuf:"bytes,3,rep,name=tasks,proto3" json:"tasks,omitempty"` // ids; of several that claim a single role, the first gets its traffic
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoleStatus) Reset() {
+	*x = RoleStatus{}
+	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoleStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoleStatus) ProtoMessage() {}
+
+func (x *RoleStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoleStatus.ProtoReflect.Descriptor instead.
+func (*RoleStatus) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *RoleStatus) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RoleStatus) GetSingle() bool {
+	if x != nil {
+		return x.Single
+	}
+	return false
+}
+
+func (x *RoleStatus) GetTasks() []string {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
 // NextStart says what would happen if a sleeping service or a scheduled job needed a task now.
 type NextStart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2058,7 +2127,7 @@ type NextStart struct {
 
 func (x *NextStart) Reset() {
 	*x = NextStart{}
-	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	mi := &file_engine_api_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2070,7 +2139,7 @@ func (x *NextStart) String() string {
 func (*NextStart) ProtoMessage() {}
 
 func (x *NextStart) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	mi := &file_engine_api_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2083,7 +2152,7 @@ func (x *NextStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NextStart.ProtoReflect.Descriptor instead.
 func (*NextStart) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NextStart) GetNode() string {
@@ -2115,7 +2184,7 @@ type ListStacksRequest struct {
 
 func (x *ListStacksRequest) Reset() {
 	*x = ListStacksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[19]
+	mi := &file_engine_api_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2127,7 +2196,7 @@ func (x *ListStacksRequest) String() string {
 func (*ListStacksRequest) ProtoMessage() {}
 
 func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[19]
+	mi := &file_engine_api_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2140,7 +2209,7 @@ func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksRequest.ProtoReflect.Descriptor instead.
 func (*ListStacksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 type ListStacksResponse struct {
@@ -2152,7 +2221,7 @@ type ListStacksResponse struct {
 
 func (x *ListStacksResponse) Reset() {
 	*x = ListStacksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[20]
+	mi := &file_engine_api_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2233,7 @@ func (x *ListStacksResponse) String() string {
 func (*ListStacksResponse) ProtoMessage() {}
 
 func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[20]
+	mi := &file_engine_api_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2246,7 @@ func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksResponse.ProtoReflect.Descriptor instead.
 func (*ListStacksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListStacksResponse) GetStacks() []*StackStatus {
@@ -2196,7 +2265,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[21]
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2208,7 +2277,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[21]
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2221,7 +2290,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListReleasesRequest) GetStack() string {
@@ -2240,7 +2309,7 @@ type ListReleasesResponse struct {
 
 func (x *ListReleasesResponse) Reset() {
 	*x = ListReleasesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2252,7 +2321,7 @@ func (x *ListReleasesResponse) String() string {
 func (*ListReleasesResponse) ProtoMessage() {}
 
 func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2265,7 +2334,7 @@ func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesResponse.ProtoReflect.Descriptor instead.
 func (*ListReleasesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListReleasesResponse) GetReleases() []*Release {
@@ -2289,7 +2358,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2370,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2383,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListTasksRequest) GetStack() string {
@@ -2371,7 +2440,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2383,7 +2452,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2396,7 +2465,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2442,13 +2511,15 @@ type TaskSummary struct {
 	Address       string                 `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
 	RuntimeId     string                 `protobuf:"bytes,11,opt,name=runtime_id,json=runtimeId,proto3" json:"runtime_id,omitempty"` // at most its first 12 characters
 	Sidecars      []*SidecarStatus       `protobuf:"bytes,12,rep,name=sidecars,proto3" json:"sidecars,omitempty"`                    // until the task has ended
+	Roles         []string               `protobuf:"bytes,13,rep,name=roles,proto3" json:"roles,omitempty"`                          // that it has now
+	HasRoles      bool                   `protobuf:"varint,14,opt,name=has_roles,json=hasRoles,proto3" json:"has_roles,omitempty"`   // its service declares some
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskSummary) Reset() {
 	*x = TaskSummary{}
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2531,7 @@ func (x *TaskSummary) String() string {
 func (*TaskSummary) ProtoMessage() {}
 
 func (x *TaskSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2544,7 @@ func (x *TaskSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSummary.ProtoReflect.Descriptor instead.
 func (*TaskSummary) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TaskSummary) GetId() string {
@@ -2560,6 +2631,20 @@ func (x *TaskSummary) GetSidecars() []*SidecarStatus {
 	return nil
 }
 
+func (x *TaskSummary) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *TaskSummary) GetHasRoles() bool {
+	if x != nil {
+		return x.HasRoles
+	}
+	return false
+}
+
 type ListServicesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
@@ -2569,7 +2654,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +2666,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +2679,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListServicesRequest) GetStack() string {
@@ -2613,7 +2698,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2625,7 +2710,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2638,7 +2723,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListServicesResponse) GetStacks() []*StackStatus {
@@ -2656,7 +2741,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2753,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2766,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 type ListNodesResponse struct {
@@ -2695,7 +2780,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2707,7 +2792,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2720,7 +2805,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListNodesResponse) GetNodes() []*Node {
@@ -2755,7 +2840,7 @@ type GetUsageRequest struct {
 
 func (x *GetUsageRequest) Reset() {
 	*x = GetUsageRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +2852,7 @@ func (x *GetUsageRequest) String() string {
 func (*GetUsageRequest) ProtoMessage() {}
 
 func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +2865,7 @@ func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetUsageRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetUsageRequest) GetStack() string {
@@ -2814,7 +2899,7 @@ type GetUsageResponse struct {
 
 func (x *GetUsageResponse) Reset() {
 	*x = GetUsageResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2826,7 +2911,7 @@ func (x *GetUsageResponse) String() string {
 func (*GetUsageResponse) ProtoMessage() {}
 
 func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2839,7 +2924,7 @@ func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageResponse.ProtoReflect.Descriptor instead.
 func (*GetUsageResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetUsageResponse) GetNodes() map[string]*NodeUsage {
@@ -2864,7 +2949,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2876,7 +2961,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2889,7 +2974,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 type GetMetricsResponse struct {
@@ -2901,7 +2986,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2913,7 +2998,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2926,7 +3011,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetMetricsResponse) GetText() []byte {
@@ -2944,7 +3029,7 @@ type ListNetworksRequest struct {
 
 func (x *ListNetworksRequest) Reset() {
 	*x = ListNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2956,7 +3041,7 @@ func (x *ListNetworksRequest) String() string {
 func (*ListNetworksRequest) ProtoMessage() {}
 
 func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2969,7 +3054,7 @@ func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksRequest.ProtoReflect.Descriptor instead.
 func (*ListNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 type ListNetworksResponse struct {
@@ -2981,7 +3066,7 @@ type ListNetworksResponse struct {
 
 func (x *ListNetworksResponse) Reset() {
 	*x = ListNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3078,7 @@ func (x *ListNetworksResponse) String() string {
 func (*ListNetworksResponse) ProtoMessage() {}
 
 func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3091,7 @@ func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksResponse.ProtoReflect.Descriptor instead.
 func (*ListNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListNetworksResponse) GetNetworks() []*NetworkStatus {
@@ -3028,7 +3113,7 @@ type NetworkStatus struct {
 
 func (x *NetworkStatus) Reset() {
 	*x = NetworkStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3040,7 +3125,7 @@ func (x *NetworkStatus) String() string {
 func (*NetworkStatus) ProtoMessage() {}
 
 func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3053,7 +3138,7 @@ func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkStatus.ProtoReflect.Descriptor instead.
 func (*NetworkStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *NetworkStatus) GetNetwork() *Network {
@@ -3089,7 +3174,7 @@ type NetworkMember struct {
 
 func (x *NetworkMember) Reset() {
 	*x = NetworkMember{}
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3101,7 +3186,7 @@ func (x *NetworkMember) String() string {
 func (*NetworkMember) ProtoMessage() {}
 
 func (x *NetworkMember) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3114,7 +3199,7 @@ func (x *NetworkMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkMember.ProtoReflect.Descriptor instead.
 func (*NetworkMember) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *NetworkMember) GetId() string {
@@ -3154,7 +3239,7 @@ type CheckNetworksRequest struct {
 
 func (x *CheckNetworksRequest) Reset() {
 	*x = CheckNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3166,7 +3251,7 @@ func (x *CheckNetworksRequest) String() string {
 func (*CheckNetworksRequest) ProtoMessage() {}
 
 func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3179,7 +3264,7 @@ func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksRequest.ProtoReflect.Descriptor instead.
 func (*CheckNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CheckNetworksRequest) GetFrom() string {
@@ -3198,7 +3283,7 @@ type CheckNetworksResponse struct {
 
 func (x *CheckNetworksResponse) Reset() {
 	*x = CheckNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3210,7 +3295,7 @@ func (x *CheckNetworksResponse) String() string {
 func (*CheckNetworksResponse) ProtoMessage() {}
 
 func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3223,7 +3308,7 @@ func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksResponse.ProtoReflect.Descriptor instead.
 func (*CheckNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CheckNetworksResponse) GetFindings() []*Finding {
@@ -3245,7 +3330,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3342,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3355,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListVolumesRequest) GetStack() string {
@@ -3311,7 +3396,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3408,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3336,7 +3421,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeStatus {
@@ -3379,7 +3464,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3476,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3489,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *VolumeStatus) GetId() string {
@@ -3529,7 +3614,7 @@ type RemoveVolumeRequest struct {
 
 func (x *RemoveVolumeRequest) Reset() {
 	*x = RemoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3541,7 +3626,7 @@ func (x *RemoveVolumeRequest) String() string {
 func (*RemoveVolumeRequest) ProtoMessage() {}
 
 func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3554,7 +3639,7 @@ func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RemoveVolumeRequest) GetVolume() string {
@@ -3582,7 +3667,7 @@ type RenameVolumeRequest struct {
 
 func (x *RenameVolumeRequest) Reset() {
 	*x = RenameVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3594,7 +3679,7 @@ func (x *RenameVolumeRequest) String() string {
 func (*RenameVolumeRequest) ProtoMessage() {}
 
 func (x *RenameVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3607,7 +3692,7 @@ func (x *RenameVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RenameVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RenameVolumeRequest) GetVolume() string {
@@ -3643,7 +3728,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3655,7 +3740,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3668,7 +3753,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RemoveVolumeResponse) GetNodes() []string {
@@ -3714,7 +3799,7 @@ type VolumeRequest struct {
 
 func (x *VolumeRequest) Reset() {
 	*x = VolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3726,7 +3811,7 @@ func (x *VolumeRequest) String() string {
 func (*VolumeRequest) ProtoMessage() {}
 
 func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3739,7 +3824,7 @@ func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRequest.ProtoReflect.Descriptor instead.
 func (*VolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VolumeRequest) GetVolume() string {
@@ -3794,7 +3879,7 @@ type VolumeResponse struct {
 
 func (x *VolumeResponse) Reset() {
 	*x = VolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3806,7 +3891,7 @@ func (x *VolumeResponse) String() string {
 func (*VolumeResponse) ProtoMessage() {}
 
 func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3819,7 +3904,7 @@ func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeResponse.ProtoReflect.Descriptor instead.
 func (*VolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VolumeResponse) GetVolumes() []*Volume {
@@ -3849,7 +3934,7 @@ type MoveVolumeRequest struct {
 
 func (x *MoveVolumeRequest) Reset() {
 	*x = MoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3861,7 +3946,7 @@ func (x *MoveVolumeRequest) String() string {
 func (*MoveVolumeRequest) ProtoMessage() {}
 
 func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3874,7 +3959,7 @@ func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*MoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *MoveVolumeRequest) GetVolume() string {
@@ -3928,7 +4013,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3940,7 +4025,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3953,7 +4038,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *VolumeMove) GetOperation() string {
@@ -4024,7 +4109,7 @@ type RestoreVolumeRequest struct {
 
 func (x *RestoreVolumeRequest) Reset() {
 	*x = RestoreVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4036,7 +4121,7 @@ func (x *RestoreVolumeRequest) String() string {
 func (*RestoreVolumeRequest) ProtoMessage() {}
 
 func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4049,7 +4134,7 @@ func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RestoreVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RestoreVolumeRequest) GetVolume() string {
@@ -4120,7 +4205,7 @@ type VolumeRestore struct {
 
 func (x *VolumeRestore) Reset() {
 	*x = VolumeRestore{}
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4132,7 +4217,7 @@ func (x *VolumeRestore) String() string {
 func (*VolumeRestore) ProtoMessage() {}
 
 func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4145,7 +4230,7 @@ func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRestore.ProtoReflect.Descriptor instead.
 func (*VolumeRestore) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *VolumeRestore) GetMove() *VolumeMove {
@@ -4184,7 +4269,7 @@ type RestoredVolume struct {
 
 func (x *RestoredVolume) Reset() {
 	*x = RestoredVolume{}
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4196,7 +4281,7 @@ func (x *RestoredVolume) String() string {
 func (*RestoredVolume) ProtoMessage() {}
 
 func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4209,7 +4294,7 @@ func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredVolume.ProtoReflect.Descriptor instead.
 func (*RestoredVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RestoredVolume) GetId() string {
@@ -4256,7 +4341,7 @@ type WatchVolumeOperationRequest struct {
 
 func (x *WatchVolumeOperationRequest) Reset() {
 	*x = WatchVolumeOperationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4353,7 @@ func (x *WatchVolumeOperationRequest) String() string {
 func (*WatchVolumeOperationRequest) ProtoMessage() {}
 
 func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4366,7 @@ func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchVolumeOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchVolumeOperationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *WatchVolumeOperationRequest) GetOperation() string {
@@ -4305,7 +4390,7 @@ type VolumeOperationStatus struct {
 
 func (x *VolumeOperationStatus) Reset() {
 	*x = VolumeOperationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4317,7 +4402,7 @@ func (x *VolumeOperationStatus) String() string {
 func (*VolumeOperationStatus) ProtoMessage() {}
 
 func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4330,7 +4415,7 @@ func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperationStatus.ProtoReflect.Descriptor instead.
 func (*VolumeOperationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *VolumeOperationStatus) GetVolumes() []*Volume {
@@ -4377,7 +4462,7 @@ type InspectServiceRequest struct {
 
 func (x *InspectServiceRequest) Reset() {
 	*x = InspectServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4389,7 +4474,7 @@ func (x *InspectServiceRequest) String() string {
 func (*InspectServiceRequest) ProtoMessage() {}
 
 func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4402,7 +4487,7 @@ func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceRequest.ProtoReflect.Descriptor instead.
 func (*InspectServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *InspectServiceRequest) GetService() string {
@@ -4428,7 +4513,7 @@ type InspectServiceResponse struct {
 
 func (x *InspectServiceResponse) Reset() {
 	*x = InspectServiceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4440,7 +4525,7 @@ func (x *InspectServiceResponse) String() string {
 func (*InspectServiceResponse) ProtoMessage() {}
 
 func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4453,7 +4538,7 @@ func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceResponse.ProtoReflect.Descriptor instead.
 func (*InspectServiceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *InspectServiceResponse) GetService() *Service {
@@ -4516,7 +4601,7 @@ type SetStackRequest struct {
 
 func (x *SetStackRequest) Reset() {
 	*x = SetStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4528,7 +4613,7 @@ func (x *SetStackRequest) String() string {
 func (*SetStackRequest) ProtoMessage() {}
 
 func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4541,7 +4626,7 @@ func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackRequest.ProtoReflect.Descriptor instead.
 func (*SetStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SetStackRequest) GetName() string {
@@ -4574,7 +4659,7 @@ type SetStackResponse struct {
 
 func (x *SetStackResponse) Reset() {
 	*x = SetStackResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4586,7 +4671,7 @@ func (x *SetStackResponse) String() string {
 func (*SetStackResponse) ProtoMessage() {}
 
 func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4599,7 +4684,7 @@ func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackResponse.ProtoReflect.Descriptor instead.
 func (*SetStackResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SetStackResponse) GetWarnings() []string {
@@ -4624,7 +4709,7 @@ type RollbackStackRequest struct {
 
 func (x *RollbackStackRequest) Reset() {
 	*x = RollbackStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4636,7 +4721,7 @@ func (x *RollbackStackRequest) String() string {
 func (*RollbackStackRequest) ProtoMessage() {}
 
 func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4649,7 +4734,7 @@ func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RollbackStackRequest) GetStack() string {
@@ -4699,7 +4784,7 @@ type ScaleServiceRequest struct {
 
 func (x *ScaleServiceRequest) Reset() {
 	*x = ScaleServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4711,7 +4796,7 @@ func (x *ScaleServiceRequest) String() string {
 func (*ScaleServiceRequest) ProtoMessage() {}
 
 func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4724,7 +4809,7 @@ func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleServiceRequest.ProtoReflect.Descriptor instead.
 func (*ScaleServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ScaleServiceRequest) GetService() string {
@@ -4765,7 +4850,7 @@ type GetScalingRequest struct {
 
 func (x *GetScalingRequest) Reset() {
 	*x = GetScalingRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4777,7 +4862,7 @@ func (x *GetScalingRequest) String() string {
 func (*GetScalingRequest) ProtoMessage() {}
 
 func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4790,7 +4875,7 @@ func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingRequest.ProtoReflect.Descriptor instead.
 func (*GetScalingRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GetScalingRequest) GetService() string {
@@ -4824,7 +4909,7 @@ type GetScalingResponse struct {
 
 func (x *GetScalingResponse) Reset() {
 	*x = GetScalingResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4836,7 +4921,7 @@ func (x *GetScalingResponse) String() string {
 func (*GetScalingResponse) ProtoMessage() {}
 
 func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4849,7 +4934,7 @@ func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingResponse.ProtoReflect.Descriptor instead.
 func (*GetScalingResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *GetScalingResponse) GetSpec() *AutoscaleSpec {
@@ -4924,7 +5009,7 @@ type RestartServiceRequest struct {
 
 func (x *RestartServiceRequest) Reset() {
 	*x = RestartServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4936,7 +5021,7 @@ func (x *RestartServiceRequest) String() string {
 func (*RestartServiceRequest) ProtoMessage() {}
 
 func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4949,7 +5034,7 @@ func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartServiceRequest.ProtoReflect.Descriptor instead.
 func (*RestartServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RestartServiceRequest) GetService() string {
@@ -4972,7 +5057,7 @@ type RollbackServiceRequest struct {
 
 func (x *RollbackServiceRequest) Reset() {
 	*x = RollbackServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4984,7 +5069,7 @@ func (x *RollbackServiceRequest) String() string {
 func (*RollbackServiceRequest) ProtoMessage() {}
 
 func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4997,7 +5082,7 @@ func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackServiceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RollbackServiceRequest) GetService() string {
@@ -5031,7 +5116,7 @@ type RemoveServiceRequest struct {
 
 func (x *RemoveServiceRequest) Reset() {
 	*x = RemoveServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5043,7 +5128,7 @@ func (x *RemoveServiceRequest) String() string {
 func (*RemoveServiceRequest) ProtoMessage() {}
 
 func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5056,7 +5141,7 @@ func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RemoveServiceRequest) GetService() string {
@@ -5084,7 +5169,7 @@ type SignalRolloutRequest struct {
 
 func (x *SignalRolloutRequest) Reset() {
 	*x = SignalRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5096,7 +5181,7 @@ func (x *SignalRolloutRequest) String() string {
 func (*SignalRolloutRequest) ProtoMessage() {}
 
 func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5109,7 +5194,7 @@ func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutRequest.ProtoReflect.Descriptor instead.
 func (*SignalRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SignalRolloutRequest) GetService() string {
@@ -5142,7 +5227,7 @@ type SignalRolloutResponse struct {
 
 func (x *SignalRolloutResponse) Reset() {
 	*x = SignalRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5154,7 +5239,7 @@ func (x *SignalRolloutResponse) String() string {
 func (*SignalRolloutResponse) ProtoMessage() {}
 
 func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5167,7 +5252,7 @@ func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutResponse.ProtoReflect.Descriptor instead.
 func (*SignalRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SignalRolloutResponse) GetFull() bool {
@@ -5187,7 +5272,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5199,7 +5284,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5212,7 +5297,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListJobsRequest) GetStack() string {
@@ -5238,7 +5323,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5335,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5263,7 +5348,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListJobsResponse) GetJobs() []*JobStatus {
@@ -5289,7 +5374,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5301,7 +5386,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5314,7 +5399,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *JobStatus) GetId() string {
@@ -5376,7 +5461,7 @@ type RunJobRequest struct {
 
 func (x *RunJobRequest) Reset() {
 	*x = RunJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5388,7 +5473,7 @@ func (x *RunJobRequest) String() string {
 func (*RunJobRequest) ProtoMessage() {}
 
 func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5401,7 +5486,7 @@ func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobRequest.ProtoReflect.Descriptor instead.
 func (*RunJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RunJobRequest) GetJob() string {
@@ -5427,7 +5512,7 @@ type RunJobResponse struct {
 
 func (x *RunJobResponse) Reset() {
 	*x = RunJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5439,7 +5524,7 @@ func (x *RunJobResponse) String() string {
 func (*RunJobResponse) ProtoMessage() {}
 
 func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5452,7 +5537,7 @@ func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobResponse.ProtoReflect.Descriptor instead.
 func (*RunJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RunJobResponse) GetNumber() uint64 {
@@ -5471,7 +5556,7 @@ type CancelJobRequest struct {
 
 func (x *CancelJobRequest) Reset() {
 	*x = CancelJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5483,7 +5568,7 @@ func (x *CancelJobRequest) String() string {
 func (*CancelJobRequest) ProtoMessage() {}
 
 func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5496,7 +5581,7 @@ func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobRequest.ProtoReflect.Descriptor instead.
 func (*CancelJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CancelJobRequest) GetJob() string {
@@ -5515,7 +5600,7 @@ type CancelJobResponse struct {
 
 func (x *CancelJobResponse) Reset() {
 	*x = CancelJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5527,7 +5612,7 @@ func (x *CancelJobResponse) String() string {
 func (*CancelJobResponse) ProtoMessage() {}
 
 func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5540,7 +5625,7 @@ func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobResponse.ProtoReflect.Descriptor instead.
 func (*CancelJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CancelJobResponse) GetNumber() uint64 {
@@ -5559,7 +5644,7 @@ type WatchRolloutRequest struct {
 
 func (x *WatchRolloutRequest) Reset() {
 	*x = WatchRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5571,7 +5656,7 @@ func (x *WatchRolloutRequest) String() string {
 func (*WatchRolloutRequest) ProtoMessage() {}
 
 func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5584,7 +5669,7 @@ func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRolloutRequest.ProtoReflect.Descriptor instead.
 func (*WatchRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *WatchRolloutRequest) GetService() string {
@@ -5614,7 +5699,7 @@ type RolloutStatus struct {
 
 func (x *RolloutStatus) Reset() {
 	*x = RolloutStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5626,7 +5711,7 @@ func (x *RolloutStatus) String() string {
 func (*RolloutStatus) ProtoMessage() {}
 
 func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5639,7 +5724,7 @@ func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutStatus.ProtoReflect.Descriptor instead.
 func (*RolloutStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RolloutStatus) GetService() string {
@@ -5737,7 +5822,7 @@ type TrafficSplit struct {
 
 func (x *TrafficSplit) Reset() {
 	*x = TrafficSplit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5749,7 +5834,7 @@ func (x *TrafficSplit) String() string {
 func (*TrafficSplit) ProtoMessage() {}
 
 func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5762,7 +5847,7 @@ func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSplit.ProtoReflect.Descriptor instead.
 func (*TrafficSplit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *TrafficSplit) GetSteered() bool {
@@ -5816,7 +5901,7 @@ type PreviewRolloutRequest struct {
 
 func (x *PreviewRolloutRequest) Reset() {
 	*x = PreviewRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5828,7 +5913,7 @@ func (x *PreviewRolloutRequest) String() string {
 func (*PreviewRolloutRequest) ProtoMessage() {}
 
 func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5841,7 +5926,7 @@ func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PreviewRolloutRequest) GetService() string {
@@ -5870,7 +5955,7 @@ type PreviewRolloutResponse struct {
 
 func (x *PreviewRolloutResponse) Reset() {
 	*x = PreviewRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5882,7 +5967,7 @@ func (x *PreviewRolloutResponse) String() string {
 func (*PreviewRolloutResponse) ProtoMessage() {}
 
 func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5895,7 +5980,7 @@ func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PreviewRolloutResponse) GetRollout() string {
@@ -5957,7 +6042,7 @@ type SlotStatus struct {
 
 func (x *SlotStatus) Reset() {
 	*x = SlotStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5969,7 +6054,7 @@ func (x *SlotStatus) String() string {
 func (*SlotStatus) ProtoMessage() {}
 
 func (x *SlotStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5982,7 +6067,7 @@ func (x *SlotStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotStatus.ProtoReflect.Descriptor instead.
 func (*SlotStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SlotStatus) GetId() string {
@@ -6058,7 +6143,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6070,7 +6155,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6083,7 +6168,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Signal) GetName() string {
@@ -6118,7 +6203,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6130,7 +6215,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6143,7 +6228,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *LogsRequest) GetStack() string {
@@ -6225,7 +6310,7 @@ type SetLogArchiveRequest struct {
 
 func (x *SetLogArchiveRequest) Reset() {
 	*x = SetLogArchiveRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6237,7 +6322,7 @@ func (x *SetLogArchiveRequest) String() string {
 func (*SetLogArchiveRequest) ProtoMessage() {}
 
 func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6250,7 +6335,7 @@ func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveRequest.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SetLogArchiveRequest) GetSize() uint64 {
@@ -6268,7 +6353,7 @@ type SetLogArchiveResponse struct {
 
 func (x *SetLogArchiveResponse) Reset() {
 	*x = SetLogArchiveResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6280,7 +6365,7 @@ func (x *SetLogArchiveResponse) String() string {
 func (*SetLogArchiveResponse) ProtoMessage() {}
 
 func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6293,7 +6378,7 @@ func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveResponse.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 type PreviewLossRequest struct {
@@ -6305,7 +6390,7 @@ type PreviewLossRequest struct {
 
 func (x *PreviewLossRequest) Reset() {
 	*x = PreviewLossRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6402,7 @@ func (x *PreviewLossRequest) String() string {
 func (*PreviewLossRequest) ProtoMessage() {}
 
 func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6415,7 @@ func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossRequest.ProtoReflect.Descriptor instead.
 func (*PreviewLossRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PreviewLossRequest) GetNode() string {
@@ -6351,7 +6436,7 @@ type PreviewLossResponse struct {
 
 func (x *PreviewLossResponse) Reset() {
 	*x = PreviewLossResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6363,7 +6448,7 @@ func (x *PreviewLossResponse) String() string {
 func (*PreviewLossResponse) ProtoMessage() {}
 
 func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6376,7 +6461,7 @@ func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossResponse.ProtoReflect.Descriptor instead.
 func (*PreviewLossResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PreviewLossResponse) GetTasks() []*PlannedTask {
@@ -6409,7 +6494,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6421,7 +6506,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6434,7 +6519,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -6460,7 +6545,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6472,7 +6557,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6485,7 +6570,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Explanation) GetService() string {
@@ -6535,13 +6620,14 @@ type DependencyStatus struct {
 	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`     // as declared
 	Condition     string                 `protobuf:"bytes,2,opt,name=condition,proto3" json:"condition,omitempty"` // started | ready | done
 	Missing       string                 `protobuf:"bytes,3,opt,name=missing,proto3" json:"missing,omitempty"`     // why it isn't met; empty: it is
+	Role          string                 `protobuf:"bytes,4,opt,name=role,proto3" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6553,7 +6639,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6566,7 +6652,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -6590,6 +6676,13 @@ func (x *DependencyStatus) GetMissing() string {
 	return ""
 }
 
+func (x *DependencyStatus) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
 // SlotExplanation is a slot with its attempts.
 type SlotExplanation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6604,7 +6697,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6616,7 +6709,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6629,7 +6722,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -6678,7 +6771,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6690,7 +6783,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6703,7 +6796,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -6730,7 +6823,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6742,7 +6835,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6755,7 +6848,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -6784,7 +6877,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6796,7 +6889,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6809,7 +6902,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -6849,7 +6942,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6861,7 +6954,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6874,7 +6967,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -6893,7 +6986,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6905,7 +6998,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6918,7 +7011,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -6942,7 +7035,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6954,7 +7047,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6967,7 +7060,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -7020,7 +7113,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7032,7 +7125,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7045,7 +7138,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -7079,7 +7172,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7091,7 +7184,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7104,7 +7197,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -7144,7 +7237,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7156,7 +7249,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7169,7 +7262,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -7274,7 +7367,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7286,7 +7379,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7299,7 +7392,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -7333,7 +7426,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7345,7 +7438,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7358,7 +7451,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -7383,7 +7476,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7395,7 +7488,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7408,7 +7501,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 type ListSecretsResponse struct {
@@ -7420,7 +7513,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7432,7 +7525,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7445,7 +7538,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -7464,7 +7557,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7476,7 +7569,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7489,7 +7582,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -7508,7 +7601,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7520,7 +7613,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7533,7 +7626,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -7553,7 +7646,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7565,7 +7658,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7578,7 +7671,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -7604,7 +7697,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7616,7 +7709,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7629,7 +7722,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RemoveSecretResponse) GetNote() string {
@@ -7654,7 +7747,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7666,7 +7759,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7679,7 +7772,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -7728,7 +7821,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7740,7 +7833,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7753,7 +7846,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -7787,7 +7880,7 @@ type StartSecretRotationRequest struct {
 
 func (x *StartSecretRotationRequest) Reset() {
 	*x = StartSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7799,7 +7892,7 @@ func (x *StartSecretRotationRequest) String() string {
 func (*StartSecretRotationRequest) ProtoMessage() {}
 
 func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7812,7 +7905,7 @@ func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *StartSecretRotationRequest) GetName() string {
@@ -7838,7 +7931,7 @@ type StartSecretRotationResponse struct {
 
 func (x *StartSecretRotationResponse) Reset() {
 	*x = StartSecretRotationResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7850,7 +7943,7 @@ func (x *StartSecretRotationResponse) String() string {
 func (*StartSecretRotationResponse) ProtoMessage() {}
 
 func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7863,7 +7956,7 @@ func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationResponse.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *StartSecretRotationResponse) GetRotation() *SecretRotation {
@@ -7882,7 +7975,7 @@ type WatchSecretRotationRequest struct {
 
 func (x *WatchSecretRotationRequest) Reset() {
 	*x = WatchSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7894,7 +7987,7 @@ func (x *WatchSecretRotationRequest) String() string {
 func (*WatchSecretRotationRequest) ProtoMessage() {}
 
 func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7907,7 +8000,7 @@ func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*WatchSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *WatchSecretRotationRequest) GetName() string {
@@ -7927,7 +8020,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7939,7 +8032,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7952,7 +8045,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SecretRotationStatus) GetRotation() *SecretRotation {
@@ -7978,7 +8071,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7990,7 +8083,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8003,7 +8096,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -8024,7 +8117,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8036,7 +8129,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8049,7 +8142,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -8087,7 +8180,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8099,7 +8192,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8112,7 +8205,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -8166,7 +8259,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8178,7 +8271,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8191,7 +8284,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -8212,7 +8305,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8224,7 +8317,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8237,7 +8330,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -8269,7 +8362,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8281,7 +8374,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8294,7 +8387,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 type RebalanceRequest struct {
@@ -8307,7 +8400,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8319,7 +8412,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8332,7 +8425,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -8359,7 +8452,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8371,7 +8464,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8384,7 +8477,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -8415,7 +8508,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8427,7 +8520,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8440,7 +8533,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Move) GetTaskId() string {
@@ -8489,7 +8582,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8501,7 +8594,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8514,7 +8607,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -8549,7 +8642,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8561,7 +8654,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8574,7 +8667,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -8613,7 +8706,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8625,7 +8718,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8638,7 +8731,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -8698,7 +8791,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8710,7 +8803,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8723,7 +8816,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 type RotateCAResponse struct {
@@ -8734,7 +8827,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8746,7 +8839,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8759,7 +8852,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 type AutolockRequest struct {
@@ -8772,7 +8865,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8784,7 +8877,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8797,7 +8890,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -8823,7 +8916,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8835,7 +8928,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8848,7 +8941,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -8866,7 +8959,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8878,7 +8971,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8891,7 +8984,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 type UnlockKeyResponse struct {
@@ -8903,7 +8996,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8915,7 +9008,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8928,7 +9021,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -8951,7 +9044,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8963,7 +9056,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8976,7 +9069,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -9028,7 +9121,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9040,7 +9133,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9053,7 +9146,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -9106,7 +9199,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9118,7 +9211,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9131,7 +9224,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -9149,7 +9242,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9161,7 +9254,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9174,7 +9267,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -9228,7 +9321,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9240,7 +9333,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9253,7 +9346,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -9271,7 +9364,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9283,7 +9376,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9296,7 +9389,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 type RenewOperatorRequest struct {
@@ -9308,7 +9401,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9320,7 +9413,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9333,7 +9426,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -9360,7 +9453,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9372,7 +9465,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9385,7 +9478,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -9461,7 +9554,7 @@ type ChangeAllowanceRequest struct {
 
 func (x *ChangeAllowanceRequest) Reset() {
 	*x = ChangeAllowanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9473,7 +9566,7 @@ func (x *ChangeAllowanceRequest) String() string {
 func (*ChangeAllowanceRequest) ProtoMessage() {}
 
 func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9486,7 +9579,7 @@ func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAllowanceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeAllowanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ChangeAllowanceRequest) GetHolder() string {
@@ -9553,7 +9646,7 @@ type ListAllowancesRequest struct {
 
 func (x *ListAllowancesRequest) Reset() {
 	*x = ListAllowancesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9565,7 +9658,7 @@ func (x *ListAllowancesRequest) String() string {
 func (*ListAllowancesRequest) ProtoMessage() {}
 
 func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9578,7 +9671,7 @@ func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesRequest.ProtoReflect.Descriptor instead.
 func (*ListAllowancesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 type ListAllowancesResponse struct {
@@ -9590,7 +9683,7 @@ type ListAllowancesResponse struct {
 
 func (x *ListAllowancesResponse) Reset() {
 	*x = ListAllowancesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9602,7 +9695,7 @@ func (x *ListAllowancesResponse) String() string {
 func (*ListAllowancesResponse) ProtoMessage() {}
 
 func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9615,7 +9708,7 @@ func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesResponse.ProtoReflect.Descriptor instead.
 func (*ListAllowancesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListAllowancesResponse) GetAllowances() []*Allowance {
@@ -9635,7 +9728,7 @@ type PutCiRuleRequest struct {
 
 func (x *PutCiRuleRequest) Reset() {
 	*x = PutCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9647,7 +9740,7 @@ func (x *PutCiRuleRequest) String() string {
 func (*PutCiRuleRequest) ProtoMessage() {}
 
 func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9660,7 +9753,7 @@ func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*PutCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *PutCiRuleRequest) GetRule() *CiRule {
@@ -9685,7 +9778,7 @@ type ListCiRulesRequest struct {
 
 func (x *ListCiRulesRequest) Reset() {
 	*x = ListCiRulesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9697,7 +9790,7 @@ func (x *ListCiRulesRequest) String() string {
 func (*ListCiRulesRequest) ProtoMessage() {}
 
 func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9710,7 +9803,7 @@ func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListCiRulesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 type ListCiRulesResponse struct {
@@ -9722,7 +9815,7 @@ type ListCiRulesResponse struct {
 
 func (x *ListCiRulesResponse) Reset() {
 	*x = ListCiRulesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9734,7 +9827,7 @@ func (x *ListCiRulesResponse) String() string {
 func (*ListCiRulesResponse) ProtoMessage() {}
 
 func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9747,7 +9840,7 @@ func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListCiRulesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListCiRulesResponse) GetRules() []*CiRule {
@@ -9766,7 +9859,7 @@ type DeleteCiRuleRequest struct {
 
 func (x *DeleteCiRuleRequest) Reset() {
 	*x = DeleteCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9778,7 +9871,7 @@ func (x *DeleteCiRuleRequest) String() string {
 func (*DeleteCiRuleRequest) ProtoMessage() {}
 
 func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9791,7 +9884,7 @@ func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DeleteCiRuleRequest) GetName() string {
@@ -9809,7 +9902,7 @@ type DeleteCiRuleResponse struct {
 
 func (x *DeleteCiRuleResponse) Reset() {
 	*x = DeleteCiRuleResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9821,7 +9914,7 @@ func (x *DeleteCiRuleResponse) String() string {
 func (*DeleteCiRuleResponse) ProtoMessage() {}
 
 func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9834,7 +9927,7 @@ func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 type ListOperatorsRequest struct {
@@ -9845,7 +9938,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9857,7 +9950,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9870,7 +9963,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 type ListOperatorsResponse struct {
@@ -9882,7 +9975,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9894,7 +9987,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9907,7 +10000,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -9926,7 +10019,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9938,7 +10031,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9951,7 +10044,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -9969,7 +10062,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9981,7 +10074,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9994,7 +10087,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 type BackupRequest struct {
@@ -10005,7 +10098,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10017,7 +10110,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10030,7 +10123,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 type BackupChunk struct {
@@ -10042,7 +10135,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10054,7 +10147,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10067,7 +10160,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -10085,7 +10178,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10097,7 +10190,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10110,7 +10203,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 type ListRoutesResponse struct {
@@ -10122,7 +10215,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10134,7 +10227,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10147,7 +10240,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -10175,7 +10268,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10187,7 +10280,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10200,7 +10293,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -10283,7 +10376,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10295,7 +10388,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10308,7 +10401,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -10383,7 +10476,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10395,7 +10488,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10408,7 +10501,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -10426,7 +10519,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10438,7 +10531,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10451,7 +10544,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 type RenewRouteRequest struct {
@@ -10463,7 +10556,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10475,7 +10568,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10488,7 +10581,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -10506,7 +10599,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10518,7 +10611,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10531,7 +10624,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 type AuditRequest struct {
@@ -10544,7 +10637,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10556,7 +10649,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10569,7 +10662,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -10595,7 +10688,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10607,7 +10700,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10620,7 +10713,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -10645,7 +10738,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10657,7 +10750,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10670,7 +10763,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -10730,7 +10823,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10742,7 +10835,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10755,7 +10848,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 type ListWebhooksRequest struct {
@@ -10766,7 +10859,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10778,7 +10871,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10791,7 +10884,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 type ListWebhooksResponse struct {
@@ -10803,7 +10896,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10815,7 +10908,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10828,7 +10921,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -10847,7 +10940,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10859,7 +10952,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10872,7 +10965,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -10890,7 +10983,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10902,7 +10995,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10915,7 +11008,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 type TestWebhookRequest struct {
@@ -10927,7 +11020,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10939,7 +11032,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10952,7 +11045,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -10970,7 +11063,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10982,7 +11075,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10995,7 +11088,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 type SetMaintenanceRequest struct {
@@ -11010,7 +11103,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11022,7 +11115,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11035,7 +11128,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -11076,7 +11169,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11088,7 +11181,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11101,7 +11194,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -11126,7 +11219,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11138,7 +11231,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11151,7 +11244,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -11165,7 +11258,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11177,7 +11270,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11190,7 +11283,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -11230,7 +11323,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11242,7 +11335,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11255,7 +11348,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -11337,7 +11430,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11349,7 +11442,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11362,7 +11455,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -11381,7 +11474,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11393,7 +11486,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11406,7 +11499,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -11594,7 +11687,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0estable_release\x18\r \x01(\x04R\rstableRelease\x12\x14\n" +
 	"\x05ahead\x18\x0e \x03(\tR\x05ahead\x12\x1d\n" +
 	"\n" +
-	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\xf1\b\n" +
+	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\x9c\t\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -11627,13 +11720,19 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06pinned\x18\x1b \x01(\bR\x06pinned\x121\n" +
 	"\n" +
 	"next_start\x18\x1c \x01(\v2\x12.orch.v1.NextStartR\tnextStart\x12C\n" +
-	"\tconflicts\x18\x1d \x03(\v2%.orch.v1.ServiceStatus.ConflictsEntryR\tconflicts\x1a<\n" +
+	"\tconflicts\x18\x1d \x03(\v2%.orch.v1.ServiceStatus.ConflictsEntryR\tconflicts\x12)\n" +
+	"\x05roles\x18\x1e \x03(\v2\x13.orch.v1.RoleStatusR\x05roles\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
 	"\x0eConflictsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Q\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"N\n" +
+	"\n" +
+	"RoleStatus\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06single\x18\x02 \x01(\bR\x06single\x12\x14\n" +
+	"\x05tasks\x18\x03 \x03(\tR\x05tasks\"Q\n" +
 	"\tNextStart\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x16\n" +
@@ -11663,7 +11762,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfc\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x03\n" +
 	"\vTaskSummary\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -11678,7 +11777,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	" \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +
 	"runtime_id\x18\v \x01(\tR\truntimeId\x122\n" +
-	"\bsidecars\x18\f \x03(\v2\x16.orch.v1.SidecarStatusR\bsidecars\"+\n" +
+	"\bsidecars\x18\f \x03(\v2\x16.orch.v1.SidecarStatusR\bsidecars\x12\x14\n" +
+	"\x05roles\x18\r \x03(\tR\x05roles\x12\x1b\n" +
+	"\thas_roles\x18\x0e \x01(\bR\bhasRoles\"+\n" +
 	"\x13ListServicesRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"D\n" +
 	"\x14ListServicesResponse\x12,\n" +
@@ -11982,11 +12083,12 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\fdependencies\x18\x03 \x03(\v2\x19.orch.v1.DependencyStatusR\fdependencies\x12.\n" +
 	"\x05slots\x18\x04 \x03(\v2\x18.orch.v1.SlotExplanationR\x05slots\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\rR\x04more\x12\x16\n" +
-	"\x06advice\x18\x06 \x01(\tR\x06advice\"d\n" +
+	"\x06advice\x18\x06 \x01(\tR\x06advice\"x\n" +
 	"\x10DependencyStatus\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x18\n" +
-	"\amissing\x18\x03 \x01(\tR\amissing\"\x8c\x02\n" +
+	"\amissing\x18\x03 \x01(\tR\amissing\x12\x12\n" +
+	"\x04role\x18\x04 \x01(\tR\x04role\"\x8c\x02\n" +
 	"\x0fSlotExplanation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12#\n" +
 	"\x05tasks\x18\x02 \x03(\v2\r.orch.v1.TaskR\x05tasks\x12F\n" +
@@ -12518,7 +12620,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 193)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 194)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
@@ -12538,679 +12640,681 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*WatchStackRequest)(nil),           // 15: orch.v1.WatchStackRequest
 	(*StackStatus)(nil),                 // 16: orch.v1.StackStatus
 	(*ServiceStatus)(nil),               // 17: orch.v1.ServiceStatus
-	(*NextStart)(nil),                   // 18: orch.v1.NextStart
-	(*ListStacksRequest)(nil),           // 19: orch.v1.ListStacksRequest
-	(*ListStacksResponse)(nil),          // 20: orch.v1.ListStacksResponse
-	(*ListReleasesRequest)(nil),         // 21: orch.v1.ListReleasesRequest
-	(*ListReleasesResponse)(nil),        // 22: orch.v1.ListReleasesResponse
-	(*ListTasksRequest)(nil),            // 23: orch.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),           // 24: orch.v1.ListTasksResponse
-	(*TaskSummary)(nil),                 // 25: orch.v1.TaskSummary
-	(*ListServicesRequest)(nil),         // 26: orch.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),        // 27: orch.v1.ListServicesResponse
-	(*ListNodesRequest)(nil),            // 28: orch.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),           // 29: orch.v1.ListNodesResponse
-	(*GetUsageRequest)(nil),             // 30: orch.v1.GetUsageRequest
-	(*GetUsageResponse)(nil),            // 31: orch.v1.GetUsageResponse
-	(*GetMetricsRequest)(nil),           // 32: orch.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),          // 33: orch.v1.GetMetricsResponse
-	(*ListNetworksRequest)(nil),         // 34: orch.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),        // 35: orch.v1.ListNetworksResponse
-	(*NetworkStatus)(nil),               // 36: orch.v1.NetworkStatus
-	(*NetworkMember)(nil),               // 37: orch.v1.NetworkMember
-	(*CheckNetworksRequest)(nil),        // 38: orch.v1.CheckNetworksRequest
-	(*CheckNetworksResponse)(nil),       // 39: orch.v1.CheckNetworksResponse
-	(*ListVolumesRequest)(nil),          // 40: orch.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),         // 41: orch.v1.ListVolumesResponse
-	(*VolumeStatus)(nil),                // 42: orch.v1.VolumeStatus
-	(*RemoveVolumeRequest)(nil),         // 43: orch.v1.RemoveVolumeRequest
-	(*RenameVolumeRequest)(nil),         // 44: orch.v1.RenameVolumeRequest
-	(*RemoveVolumeResponse)(nil),        // 45: orch.v1.RemoveVolumeResponse
-	(*VolumeRequest)(nil),               // 46: orch.v1.VolumeRequest
-	(*VolumeResponse)(nil),              // 47: orch.v1.VolumeResponse
-	(*MoveVolumeRequest)(nil),           // 48: orch.v1.MoveVolumeRequest
-	(*VolumeMove)(nil),                  // 49: orch.v1.VolumeMove
-	(*RestoreVolumeRequest)(nil),        // 50: orch.v1.RestoreVolumeRequest
-	(*VolumeRestore)(nil),               // 51: orch.v1.VolumeRestore
-	(*RestoredVolume)(nil),              // 52: orch.v1.RestoredVolume
-	(*WatchVolumeOperationRequest)(nil), // 53: orch.v1.WatchVolumeOperationRequest
-	(*VolumeOperationStatus)(nil),       // 54: orch.v1.VolumeOperationStatus
-	(*InspectServiceRequest)(nil),       // 55: orch.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),      // 56: orch.v1.InspectServiceResponse
-	(*SetStackRequest)(nil),             // 57: orch.v1.SetStackRequest
-	(*SetStackResponse)(nil),            // 58: orch.v1.SetStackResponse
-	(*RollbackStackRequest)(nil),        // 59: orch.v1.RollbackStackRequest
-	(*ScaleServiceRequest)(nil),         // 60: orch.v1.ScaleServiceRequest
-	(*GetScalingRequest)(nil),           // 61: orch.v1.GetScalingRequest
-	(*GetScalingResponse)(nil),          // 62: orch.v1.GetScalingResponse
-	(*RestartServiceRequest)(nil),       // 63: orch.v1.RestartServiceRequest
-	(*RollbackServiceRequest)(nil),      // 64: orch.v1.RollbackServiceRequest
-	(*RemoveServiceRequest)(nil),        // 65: orch.v1.RemoveServiceRequest
-	(*SignalRolloutRequest)(nil),        // 66: orch.v1.SignalRolloutRequest
-	(*SignalRolloutResponse)(nil),       // 67: orch.v1.SignalRolloutResponse
-	(*ListJobsRequest)(nil),             // 68: orch.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),            // 69: orch.v1.ListJobsResponse
-	(*JobStatus)(nil),                   // 70: orch.v1.JobStatus
-	(*RunJobRequest)(nil),               // 71: orch.v1.RunJobRequest
-	(*RunJobResponse)(nil),              // 72: orch.v1.RunJobResponse
-	(*CancelJobRequest)(nil),            // 73: orch.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),           // 74: orch.v1.CancelJobResponse
-	(*WatchRolloutRequest)(nil),         // 75: orch.v1.WatchRolloutRequest
-	(*RolloutStatus)(nil),               // 76: orch.v1.RolloutStatus
-	(*TrafficSplit)(nil),                // 77: orch.v1.TrafficSplit
-	(*PreviewRolloutRequest)(nil),       // 78: orch.v1.PreviewRolloutRequest
-	(*PreviewRolloutResponse)(nil),      // 79: orch.v1.PreviewRolloutResponse
-	(*SlotStatus)(nil),                  // 80: orch.v1.SlotStatus
-	(*Signal)(nil),                      // 81: orch.v1.Signal
-	(*LogsRequest)(nil),                 // 82: orch.v1.LogsRequest
-	(*SetLogArchiveRequest)(nil),        // 83: orch.v1.SetLogArchiveRequest
-	(*SetLogArchiveResponse)(nil),       // 84: orch.v1.SetLogArchiveResponse
-	(*PreviewLossRequest)(nil),          // 85: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),         // 86: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),              // 87: orch.v1.ExplainRequest
-	(*Explanation)(nil),                 // 88: orch.v1.Explanation
-	(*DependencyStatus)(nil),            // 89: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),             // 90: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                     // 91: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),          // 92: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),         // 93: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),          // 94: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),         // 95: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                // 96: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),        // 97: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),               // 98: orch.v1.EventsRequest
-	(*Event)(nil),                       // 99: orch.v1.Event
-	(*PutSecretRequest)(nil),            // 100: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),           // 101: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),          // 102: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),         // 103: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),         // 104: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),        // 105: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),         // 106: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),        // 107: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),         // 108: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),        // 109: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),  // 110: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil), // 111: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),  // 112: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),        // 113: orch.v1.SecretRotationStatus
-	(*InspectNodeRequest)(nil),          // 114: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),         // 115: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),           // 116: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),          // 117: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),           // 118: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),          // 119: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),            // 120: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 121: orch.v1.RebalanceResponse
-	(*Move)(nil),                        // 122: orch.v1.Move
-	(*CreateTokenRequest)(nil),          // 123: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),         // 124: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                // 125: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),             // 126: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),            // 127: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),             // 128: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),            // 129: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),            // 130: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),           // 131: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),          // 132: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                // 133: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),             // 134: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                   // 135: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),             // 136: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),            // 137: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),        // 138: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),         // 139: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),      // 140: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),       // 141: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),      // 142: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),            // 143: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),          // 144: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),         // 145: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),         // 146: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),        // 147: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),        // 148: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),       // 149: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),       // 150: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),      // 151: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),               // 152: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                 // 153: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),           // 154: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),          // 155: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                 // 156: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),           // 157: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),           // 158: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),          // 159: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),           // 160: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),          // 161: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                // 162: orch.v1.AuditRequest
-	(*AuditResponse)(nil),               // 163: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),           // 164: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),          // 165: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),         // 166: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),        // 167: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),        // 168: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),       // 169: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),          // 170: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),         // 171: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),       // 172: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),      // 173: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),     // 174: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),         // 175: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),     // 176: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),      // 177: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),     // 178: orch.v1.CreateLoginLinkResponse
-	nil,                                 // 179: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                 // 180: orch.v1.ServiceStatus.ConflictsEntry
-	nil,                                 // 181: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                 // 182: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 183: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 184: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 185: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 186: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 187: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 188: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 189: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 190: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 191: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 192: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 193: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 194: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 195: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 196: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 197: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                 // 198: orch.v1.BuiltImages
-	(*Change)(nil),                      // 199: orch.v1.Change
-	(*StackSpec)(nil),                   // 200: orch.v1.StackSpec
-	(*Reach)(nil),                       // 201: orch.v1.Reach
-	(*Source)(nil),                      // 202: orch.v1.Source
-	(*Image)(nil),                       // 203: orch.v1.Image
-	(*Op)(nil),                          // 204: orch.v1.Op
-	(*Volume)(nil),                      // 205: orch.v1.Volume
-	(*Rollout)(nil),                     // 206: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 207: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 208: orch.v1.AutoscaleSpec
-	(*Release)(nil),                     // 209: orch.v1.Release
-	(*Task)(nil),                        // 210: orch.v1.Task
-	(*SidecarStatus)(nil),               // 211: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 212: orch.v1.Node
-	(*Network)(nil),                     // 213: orch.v1.Network
-	(*Finding)(nil),                     // 214: orch.v1.Finding
-	(*Backup)(nil),                      // 215: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 216: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 217: orch.v1.BackupWork
-	(*Service)(nil),                     // 218: orch.v1.Service
-	(*Slot)(nil),                        // 219: orch.v1.Slot
-	(*Scale)(nil),                       // 220: orch.v1.Scale
-	(*Load)(nil),                        // 221: orch.v1.Load
-	(*LoadHistory)(nil),                 // 222: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 223: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 224: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 225: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 226: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 227: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 228: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 229: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 230: orch.v1.SecretRotation
-	(*Phrase)(nil),                      // 231: orch.v1.Phrase
-	(*Peer)(nil),                        // 232: orch.v1.Peer
-	(*LoginSettings)(nil),               // 233: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 234: orch.v1.Allowance
-	(*CiRule)(nil),                      // 235: orch.v1.CiRule
-	(*Operator)(nil),                    // 236: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 237: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 238: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 239: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 240: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 241: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 242: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 243: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 244: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 245: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 246: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 247: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 248: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 249: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 250: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 251: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 252: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 253: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 254: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 255: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 256: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 257: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 258: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 259: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 260: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 261: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 262: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 263: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 264: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 265: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 266: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 267: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 268: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 269: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 270: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 271: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 272: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 273: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 274: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 275: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 276: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 277: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 278: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 279: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 280: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 281: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 282: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 283: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 284: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 285: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 286: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 287: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 288: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 289: orch.v1.Membership
+	(*RoleStatus)(nil),                  // 18: orch.v1.RoleStatus
+	(*NextStart)(nil),                   // 19: orch.v1.NextStart
+	(*ListStacksRequest)(nil),           // 20: orch.v1.ListStacksRequest
+	(*ListStacksResponse)(nil),          // 21: orch.v1.ListStacksResponse
+	(*ListReleasesRequest)(nil),         // 22: orch.v1.ListReleasesRequest
+	(*ListReleasesResponse)(nil),        // 23: orch.v1.ListReleasesResponse
+	(*ListTasksRequest)(nil),            // 24: orch.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),           // 25: orch.v1.ListTasksResponse
+	(*TaskSummary)(nil),                 // 26: orch.v1.TaskSummary
+	(*ListServicesRequest)(nil),         // 27: orch.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),        // 28: orch.v1.ListServicesResponse
+	(*ListNodesRequest)(nil),            // 29: orch.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),           // 30: orch.v1.ListNodesResponse
+	(*GetUsageRequest)(nil),             // 31: orch.v1.GetUsageRequest
+	(*GetUsageResponse)(nil),            // 32: orch.v1.GetUsageResponse
+	(*GetMetricsRequest)(nil),           // 33: orch.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),          // 34: orch.v1.GetMetricsResponse
+	(*ListNetworksRequest)(nil),         // 35: orch.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),        // 36: orch.v1.ListNetworksResponse
+	(*NetworkStatus)(nil),               // 37: orch.v1.NetworkStatus
+	(*NetworkMember)(nil),               // 38: orch.v1.NetworkMember
+	(*CheckNetworksRequest)(nil),        // 39: orch.v1.CheckNetworksRequest
+	(*CheckNetworksResponse)(nil),       // 40: orch.v1.CheckNetworksResponse
+	(*ListVolumesRequest)(nil),          // 41: orch.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),         // 42: orch.v1.ListVolumesResponse
+	(*VolumeStatus)(nil),                // 43: orch.v1.VolumeStatus
+	(*RemoveVolumeRequest)(nil),         // 44: orch.v1.RemoveVolumeRequest
+	(*RenameVolumeRequest)(nil),         // 45: orch.v1.RenameVolumeRequest
+	(*RemoveVolumeResponse)(nil),        // 46: orch.v1.RemoveVolumeResponse
+	(*VolumeRequest)(nil),               // 47: orch.v1.VolumeRequest
+	(*VolumeResponse)(nil),              // 48: orch.v1.VolumeResponse
+	(*MoveVolumeRequest)(nil),           // 49: orch.v1.MoveVolumeRequest
+	(*VolumeMove)(nil),                  // 50: orch.v1.VolumeMove
+	(*RestoreVolumeRequest)(nil),        // 51: orch.v1.RestoreVolumeRequest
+	(*VolumeRestore)(nil),               // 52: orch.v1.VolumeRestore
+	(*RestoredVolume)(nil),              // 53: orch.v1.RestoredVolume
+	(*WatchVolumeOperationRequest)(nil), // 54: orch.v1.WatchVolumeOperationRequest
+	(*VolumeOperationStatus)(nil),       // 55: orch.v1.VolumeOperationStatus
+	(*InspectServiceRequest)(nil),       // 56: orch.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),      // 57: orch.v1.InspectServiceResponse
+	(*SetStackRequest)(nil),             // 58: orch.v1.SetStackRequest
+	(*SetStackResponse)(nil),            // 59: orch.v1.SetStackResponse
+	(*RollbackStackRequest)(nil),        // 60: orch.v1.RollbackStackRequest
+	(*ScaleServiceRequest)(nil),         // 61: orch.v1.ScaleServiceRequest
+	(*GetScalingRequest)(nil),           // 62: orch.v1.GetScalingRequest
+	(*GetScalingResponse)(nil),          // 63: orch.v1.GetScalingResponse
+	(*RestartServiceRequest)(nil),       // 64: orch.v1.RestartServiceRequest
+	(*RollbackServiceRequest)(nil),      // 65: orch.v1.RollbackServiceRequest
+	(*RemoveServiceRequest)(nil),        // 66: orch.v1.RemoveServiceRequest
+	(*SignalRolloutRequest)(nil),        // 67: orch.v1.SignalRolloutRequest
+	(*SignalRolloutResponse)(nil),       // 68: orch.v1.SignalRolloutResponse
+	(*ListJobsRequest)(nil),             // 69: orch.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),            // 70: orch.v1.ListJobsResponse
+	(*JobStatus)(nil),                   // 71: orch.v1.JobStatus
+	(*RunJobRequest)(nil),               // 72: orch.v1.RunJobRequest
+	(*RunJobResponse)(nil),              // 73: orch.v1.RunJobResponse
+	(*CancelJobRequest)(nil),            // 74: orch.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),           // 75: orch.v1.CancelJobResponse
+	(*WatchRolloutRequest)(nil),         // 76: orch.v1.WatchRolloutRequest
+	(*RolloutStatus)(nil),               // 77: orch.v1.RolloutStatus
+	(*TrafficSplit)(nil),                // 78: orch.v1.TrafficSplit
+	(*PreviewRolloutRequest)(nil),       // 79: orch.v1.PreviewRolloutRequest
+	(*PreviewRolloutResponse)(nil),      // 80: orch.v1.PreviewRolloutResponse
+	(*SlotStatus)(nil),                  // 81: orch.v1.SlotStatus
+	(*Signal)(nil),                      // 82: orch.v1.Signal
+	(*LogsRequest)(nil),                 // 83: orch.v1.LogsRequest
+	(*SetLogArchiveRequest)(nil),        // 84: orch.v1.SetLogArchiveRequest
+	(*SetLogArchiveResponse)(nil),       // 85: orch.v1.SetLogArchiveResponse
+	(*PreviewLossRequest)(nil),          // 86: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),         // 87: orch.v1.PreviewLossResponse
+	(*ExplainRequest)(nil),              // 88: orch.v1.ExplainRequest
+	(*Explanation)(nil),                 // 89: orch.v1.Explanation
+	(*DependencyStatus)(nil),            // 90: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),             // 91: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                     // 92: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),          // 93: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),         // 94: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),          // 95: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),         // 96: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                // 97: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),        // 98: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),               // 99: orch.v1.EventsRequest
+	(*Event)(nil),                       // 100: orch.v1.Event
+	(*PutSecretRequest)(nil),            // 101: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),           // 102: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),          // 103: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),         // 104: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),         // 105: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),        // 106: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),         // 107: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),        // 108: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),         // 109: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),        // 110: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),  // 111: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil), // 112: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),  // 113: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),        // 114: orch.v1.SecretRotationStatus
+	(*InspectNodeRequest)(nil),          // 115: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),         // 116: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),           // 117: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),          // 118: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),           // 119: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),          // 120: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),            // 121: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),           // 122: orch.v1.RebalanceResponse
+	(*Move)(nil),                        // 123: orch.v1.Move
+	(*CreateTokenRequest)(nil),          // 124: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),         // 125: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                // 126: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),             // 127: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),            // 128: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),             // 129: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),            // 130: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),            // 131: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),           // 132: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),          // 133: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                // 134: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),             // 135: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                   // 136: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),             // 137: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),            // 138: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),        // 139: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),         // 140: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),      // 141: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),       // 142: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),      // 143: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),            // 144: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),          // 145: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),         // 146: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),         // 147: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),        // 148: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),        // 149: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),       // 150: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),       // 151: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),      // 152: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),               // 153: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                 // 154: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),           // 155: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),          // 156: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                 // 157: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),           // 158: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),           // 159: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),          // 160: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),           // 161: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),          // 162: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                // 163: orch.v1.AuditRequest
+	(*AuditResponse)(nil),               // 164: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),           // 165: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),          // 166: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),         // 167: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),        // 168: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),        // 169: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),       // 170: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),          // 171: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),         // 172: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),       // 173: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),      // 174: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),     // 175: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),         // 176: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),     // 177: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),      // 178: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),     // 179: orch.v1.CreateLoginLinkResponse
+	nil,                                 // 180: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                 // 181: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                 // 182: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                 // 183: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                 // 184: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                 // 185: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                 // 186: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                 // 187: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                 // 188: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                 // 189: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                 // 190: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                 // 191: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                 // 192: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                 // 193: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                     // 194: orch.v1.Cluster
+	(*durationpb.Duration)(nil),         // 195: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),       // 196: google.protobuf.Timestamp
+	(*Bundle)(nil),                      // 197: orch.v1.Bundle
+	(*GivenSecret)(nil),                 // 198: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                 // 199: orch.v1.BuiltImages
+	(*Change)(nil),                      // 200: orch.v1.Change
+	(*StackSpec)(nil),                   // 201: orch.v1.StackSpec
+	(*Reach)(nil),                       // 202: orch.v1.Reach
+	(*Source)(nil),                      // 203: orch.v1.Source
+	(*Image)(nil),                       // 204: orch.v1.Image
+	(*Op)(nil),                          // 205: orch.v1.Op
+	(*Volume)(nil),                      // 206: orch.v1.Volume
+	(*Rollout)(nil),                     // 207: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 208: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 209: orch.v1.AutoscaleSpec
+	(*Release)(nil),                     // 210: orch.v1.Release
+	(*Task)(nil),                        // 211: orch.v1.Task
+	(*SidecarStatus)(nil),               // 212: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 213: orch.v1.Node
+	(*Network)(nil),                     // 214: orch.v1.Network
+	(*Finding)(nil),                     // 215: orch.v1.Finding
+	(*Backup)(nil),                      // 216: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 217: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 218: orch.v1.BackupWork
+	(*Service)(nil),                     // 219: orch.v1.Service
+	(*Slot)(nil),                        // 220: orch.v1.Slot
+	(*Scale)(nil),                       // 221: orch.v1.Scale
+	(*Load)(nil),                        // 222: orch.v1.Load
+	(*LoadHistory)(nil),                 // 223: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 224: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 225: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 226: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 227: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 228: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 229: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 230: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 231: orch.v1.SecretRotation
+	(*Phrase)(nil),                      // 232: orch.v1.Phrase
+	(*Peer)(nil),                        // 233: orch.v1.Peer
+	(*LoginSettings)(nil),               // 234: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 235: orch.v1.Allowance
+	(*CiRule)(nil),                      // 236: orch.v1.CiRule
+	(*Operator)(nil),                    // 237: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 238: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 239: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 240: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 241: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 242: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 243: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 244: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 245: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 246: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 247: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 248: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 249: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 250: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 251: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 252: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 253: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 254: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 255: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 256: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 257: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 258: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 259: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 260: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 261: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 262: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 263: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 264: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 265: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 266: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 267: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 268: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 269: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 270: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 271: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 272: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 273: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 274: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 275: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 276: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 277: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 278: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 279: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 280: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 281: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 282: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 283: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 284: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 285: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 286: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 287: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 288: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 289: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 290: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	193, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	194, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	194, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	194, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	195, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	196, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	197, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	198, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	195, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	195, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	196, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	197, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	198, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	199, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 8: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	199, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	200, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	200, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	201, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	10,  // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	11,  // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	14,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	9,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	8,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	201, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	202, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
-	202, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	202, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	203, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
+	203, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
 	6,   // 19: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
 	7,   // 20: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	203, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	204, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	194, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	196, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	204, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	205, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	195, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	197, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	14,  // 25: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	197, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	198, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	202, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	199, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	198, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	199, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	203, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	200, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	14,  // 30: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	9,   // 31: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	195, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	205, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	202, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	196, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	206, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	203, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	6,   // 35: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
 	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	205, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	195, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	206, // 39: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	207, // 40: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	195, // 41: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	195, // 42: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	195, // 43: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	179, // 44: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	208, // 45: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
-	18,  // 46: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	180, // 47: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
-	16,  // 48: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	209, // 49: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	210, // 50: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	181, // 51: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	182, // 52: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	25,  // 53: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	195, // 54: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	195, // 55: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	211, // 56: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	16,  // 57: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	212, // 58: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	183, // 59: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	184, // 60: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	185, // 61: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	36,  // 62: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	213, // 63: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	37,  // 64: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	37,  // 65: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	214, // 66: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	42,  // 67: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	186, // 68: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	205, // 69: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	195, // 70: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	205, // 71: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	205, // 72: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	194, // 73: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	42,  // 74: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	205, // 75: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	195, // 76: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	49,  // 77: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	52,  // 78: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	215, // 79: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	195, // 80: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	205, // 81: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	216, // 82: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	217, // 83: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	218, // 84: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	17,  // 85: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	219, // 86: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	210, // 87: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	206, // 88: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	187, // 89: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	208, // 90: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	220, // 91: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	221, // 92: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	195, // 93: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	222, // 94: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	223, // 95: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	70,  // 96: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	224, // 97: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	225, // 98: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	225, // 99: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	195, // 100: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	225, // 101: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	206, // 102: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	17,  // 103: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	195, // 104: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	195, // 105: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	80,  // 106: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	81,  // 107: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	77,  // 108: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	202, // 109: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	202, // 110: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	204, // 111: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	194, // 112: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	195, // 113: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	226, // 114: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	11,  // 115: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	194, // 116: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	17,  // 117: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	89,  // 118: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	90,  // 119: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	210, // 120: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	188, // 121: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	91,  // 122: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	196, // 123: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	96,  // 124: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	227, // 125: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	195, // 126: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	228, // 127: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	195, // 128: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	202, // 129: orch.v1.Event.source:type_name -> orch.v1.Source
-	229, // 130: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 131: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	230, // 132: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	230, // 133: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	189, // 134: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	212, // 135: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	210, // 136: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 137: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	190, // 138: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	212, // 139: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	122, // 140: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	191, // 141: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	231, // 142: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	194, // 143: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	232, // 144: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	195, // 145: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	192, // 146: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	194, // 147: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	232, // 148: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	233, // 149: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	233, // 150: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	232, // 151: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	194, // 152: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	234, // 153: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	235, // 154: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	235, // 155: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	236, // 156: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	156, // 157: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	237, // 158: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	157, // 159: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	238, // 160: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	195, // 161: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	195, // 162: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	195, // 163: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	239, // 164: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	240, // 165: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	241, // 166: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	242, // 167: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	243, // 168: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	244, // 169: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	245, // 170: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	246, // 171: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 172: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 173: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 174: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	247, // 175: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	248, // 176: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	249, // 177: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	250, // 178: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	251, // 179: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	252, // 180: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	253, // 181: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	254, // 182: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	255, // 183: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	256, // 184: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 185: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	19,  // 186: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	21,  // 187: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	23,  // 188: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	26,  // 189: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	28,  // 190: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	30,  // 191: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	32,  // 192: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	34,  // 193: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	38,  // 194: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	40,  // 195: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	43,  // 196: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	46,  // 197: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	46,  // 198: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	46,  // 199: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	44,  // 200: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	46,  // 201: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	48,  // 202: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	48,  // 203: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	46,  // 204: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	46,  // 205: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	53,  // 206: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	50,  // 207: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	50,  // 208: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	257, // 209: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	258, // 210: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	259, // 211: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	260, // 212: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	261, // 213: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	262, // 214: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	263, // 215: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	264, // 216: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	265, // 217: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	55,  // 218: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	87,  // 219: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	92,  // 220: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	94,  // 221: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	57,  // 222: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	59,  // 223: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	60,  // 224: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	61,  // 225: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	97,  // 226: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	63,  // 227: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	64,  // 228: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	65,  // 229: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	66,  // 230: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	68,  // 231: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	71,  // 232: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	73,  // 233: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	75,  // 234: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	78,  // 235: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	82,  // 236: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	83,  // 237: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	98,  // 238: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	266, // 239: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	267, // 240: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	100, // 241: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	102, // 242: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	106, // 243: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	104, // 244: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	108, // 245: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	110, // 246: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	112, // 247: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	154, // 248: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	158, // 249: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	160, // 250: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	162, // 251: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	164, // 252: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	166, // 253: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	168, // 254: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	170, // 255: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	174, // 256: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	176, // 257: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	172, // 258: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	114, // 259: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	116, // 260: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	85,  // 261: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	118, // 262: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	120, // 263: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	123, // 264: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	125, // 265: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	126, // 266: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	128, // 267: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	130, // 268: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	132, // 269: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	148, // 270: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	150, // 271: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	138, // 272: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	133, // 273: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	134, // 274: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	136, // 275: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	140, // 276: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	141, // 277: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	143, // 278: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	144, // 279: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	146, // 280: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	177, // 281: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	152, // 282: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 283: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 284: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 285: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	268, // 286: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	269, // 287: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	270, // 288: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	271, // 289: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	272, // 290: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	273, // 291: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	274, // 292: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	275, // 293: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	276, // 294: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	277, // 295: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 296: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	20,  // 297: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	22,  // 298: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	24,  // 299: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	27,  // 300: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	29,  // 301: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	31,  // 302: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	33,  // 303: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	35,  // 304: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	39,  // 305: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	41,  // 306: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	45,  // 307: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	47,  // 308: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	47,  // 309: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	47,  // 310: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 311: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	47,  // 312: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	49,  // 313: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	49,  // 314: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	49,  // 315: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	47,  // 316: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	54,  // 317: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	51,  // 318: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	51,  // 319: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	278, // 320: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	279, // 321: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	280, // 322: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	281, // 323: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	282, // 324: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	283, // 325: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	284, // 326: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	285, // 327: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	286, // 328: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	56,  // 329: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	88,  // 330: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	93,  // 331: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	95,  // 332: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	58,  // 333: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 334: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 335: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	62,  // 336: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 337: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 338: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 339: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 340: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	67,  // 341: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	69,  // 342: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	72,  // 343: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	74,  // 344: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	76,  // 345: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	79,  // 346: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	287, // 347: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	84,  // 348: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	99,  // 349: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	266, // 350: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	288, // 351: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	101, // 352: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	103, // 353: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	107, // 354: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	105, // 355: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	109, // 356: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	111, // 357: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	113, // 358: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	155, // 359: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	159, // 360: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	161, // 361: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	163, // 362: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	165, // 363: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	167, // 364: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	169, // 365: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	171, // 366: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	175, // 367: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	175, // 368: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	173, // 369: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	115, // 370: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	117, // 371: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	86,  // 372: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	119, // 373: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	121, // 374: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	124, // 375: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	289, // 376: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	127, // 377: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	129, // 378: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	131, // 379: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	139, // 380: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	149, // 381: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	151, // 382: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	139, // 383: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	139, // 384: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	135, // 385: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	137, // 386: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	234, // 387: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	142, // 388: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	235, // 389: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	145, // 390: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	147, // 391: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	178, // 392: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	153, // 393: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	283, // [283:394] is the sub-list for method output_type
-	172, // [172:283] is the sub-list for method input_type
-	172, // [172:172] is the sub-list for extension type_name
-	172, // [172:172] is the sub-list for extension extendee
-	0,   // [0:172] is the sub-list for field type_name
+	206, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	196, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	207, // 39: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	208, // 40: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	196, // 41: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	196, // 42: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	196, // 43: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	180, // 44: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	209, // 45: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	19,  // 46: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
+	181, // 47: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	18,  // 48: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
+	16,  // 49: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	210, // 50: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	211, // 51: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	182, // 52: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	183, // 53: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	26,  // 54: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	196, // 55: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	196, // 56: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	212, // 57: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	16,  // 58: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	213, // 59: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	184, // 60: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	185, // 61: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	186, // 62: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	37,  // 63: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	214, // 64: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	38,  // 65: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	38,  // 66: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	215, // 67: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	43,  // 68: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	187, // 69: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	206, // 70: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	196, // 71: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	206, // 72: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	206, // 73: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	195, // 74: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	43,  // 75: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	206, // 76: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	196, // 77: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	50,  // 78: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	53,  // 79: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	216, // 80: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	196, // 81: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	206, // 82: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	217, // 83: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	218, // 84: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	219, // 85: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	17,  // 86: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	220, // 87: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	211, // 88: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	207, // 89: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	188, // 90: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	209, // 91: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	221, // 92: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	222, // 93: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	196, // 94: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	223, // 95: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	224, // 96: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	71,  // 97: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	225, // 98: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	226, // 99: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	226, // 100: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	196, // 101: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	226, // 102: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	207, // 103: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	17,  // 104: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	196, // 105: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	196, // 106: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	81,  // 107: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	82,  // 108: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	78,  // 109: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	203, // 110: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	203, // 111: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	205, // 112: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	195, // 113: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	196, // 114: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	227, // 115: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 116: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	195, // 117: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	17,  // 118: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	90,  // 119: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	91,  // 120: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	211, // 121: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	189, // 122: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	92,  // 123: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	197, // 124: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	97,  // 125: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	228, // 126: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	196, // 127: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	229, // 128: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	196, // 129: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	203, // 130: orch.v1.Event.source:type_name -> orch.v1.Source
+	230, // 131: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 132: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	231, // 133: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	231, // 134: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	190, // 135: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	213, // 136: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	211, // 137: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 138: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	191, // 139: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	213, // 140: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	123, // 141: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	192, // 142: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	232, // 143: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	195, // 144: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	233, // 145: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	196, // 146: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	193, // 147: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	195, // 148: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	233, // 149: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	234, // 150: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	234, // 151: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	233, // 152: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	195, // 153: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	235, // 154: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	236, // 155: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	236, // 156: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	237, // 157: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	157, // 158: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	238, // 159: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	158, // 160: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	239, // 161: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	196, // 162: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	196, // 163: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	196, // 164: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	240, // 165: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	241, // 166: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	242, // 167: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	243, // 168: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	244, // 169: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	245, // 170: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	246, // 171: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	247, // 172: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 173: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 174: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 175: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	248, // 176: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	249, // 177: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	250, // 178: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	251, // 179: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	252, // 180: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	253, // 181: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	254, // 182: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	255, // 183: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	256, // 184: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	257, // 185: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 186: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 187: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 188: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 189: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 190: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 191: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 192: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 193: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 194: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	39,  // 195: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	41,  // 196: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	44,  // 197: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	47,  // 198: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 199: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 200: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	45,  // 201: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	47,  // 202: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 203: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 204: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	47,  // 205: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 206: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	54,  // 207: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	51,  // 208: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	51,  // 209: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	258, // 210: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	259, // 211: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	260, // 212: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	261, // 213: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	262, // 214: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	263, // 215: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	264, // 216: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	265, // 217: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	266, // 218: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	56,  // 219: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	88,  // 220: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	93,  // 221: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	95,  // 222: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	58,  // 223: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	60,  // 224: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	61,  // 225: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	62,  // 226: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	98,  // 227: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	64,  // 228: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	65,  // 229: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	66,  // 230: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	67,  // 231: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	69,  // 232: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	72,  // 233: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	74,  // 234: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	76,  // 235: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	79,  // 236: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	83,  // 237: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	84,  // 238: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	99,  // 239: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	267, // 240: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	268, // 241: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	101, // 242: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	103, // 243: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	107, // 244: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	105, // 245: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	109, // 246: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	111, // 247: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	113, // 248: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	155, // 249: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	159, // 250: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	161, // 251: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	163, // 252: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	165, // 253: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	167, // 254: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	169, // 255: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	171, // 256: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	175, // 257: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	177, // 258: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	173, // 259: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	115, // 260: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	117, // 261: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	86,  // 262: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	119, // 263: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	121, // 264: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	124, // 265: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	126, // 266: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	127, // 267: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	129, // 268: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	131, // 269: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	133, // 270: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	149, // 271: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	151, // 272: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	139, // 273: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	134, // 274: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	135, // 275: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	137, // 276: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	141, // 277: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	142, // 278: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	144, // 279: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	145, // 280: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	147, // 281: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	178, // 282: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	153, // 283: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 284: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 285: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 286: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	269, // 287: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	270, // 288: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	271, // 289: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	272, // 290: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	273, // 291: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	274, // 292: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	275, // 293: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	276, // 294: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	277, // 295: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	278, // 296: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 297: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 298: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 299: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 300: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 301: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 302: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 303: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 304: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 305: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	40,  // 306: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	42,  // 307: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	46,  // 308: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	48,  // 309: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	48,  // 310: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	48,  // 311: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 312: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	48,  // 313: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 314: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	50,  // 315: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	50,  // 316: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	48,  // 317: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	55,  // 318: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	52,  // 319: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	52,  // 320: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	279, // 321: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	280, // 322: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	281, // 323: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	282, // 324: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	283, // 325: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	284, // 326: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	285, // 327: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	286, // 328: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	287, // 329: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	57,  // 330: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	89,  // 331: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	94,  // 332: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	96,  // 333: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	59,  // 334: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 335: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 336: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	63,  // 337: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 338: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 339: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 340: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 341: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	68,  // 342: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	70,  // 343: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	73,  // 344: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	75,  // 345: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	77,  // 346: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	80,  // 347: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	288, // 348: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	85,  // 349: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	100, // 350: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	267, // 351: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	289, // 352: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	102, // 353: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	104, // 354: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	108, // 355: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	106, // 356: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	110, // 357: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	112, // 358: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	114, // 359: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	156, // 360: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	160, // 361: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	162, // 362: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	164, // 363: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	166, // 364: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	168, // 365: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	170, // 366: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	172, // 367: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	176, // 368: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	176, // 369: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	174, // 370: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	116, // 371: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	118, // 372: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	87,  // 373: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	120, // 374: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	122, // 375: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	125, // 376: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	290, // 377: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	128, // 378: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	130, // 379: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	132, // 380: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	140, // 381: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	150, // 382: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	152, // 383: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	140, // 384: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	140, // 385: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	136, // 386: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	138, // 387: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	235, // 388: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	143, // 389: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	236, // 390: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	146, // 391: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	148, // 392: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	179, // 393: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	154, // 394: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	284, // [284:395] is the sub-list for method output_type
+	173, // [173:284] is the sub-list for method input_type
+	173, // [173:173] is the sub-list for extension type_name
+	173, // [173:173] is the sub-list for extension extendee
+	0,   // [0:173] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -13234,19 +13338,19 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_volume_proto_init()
 	file_engine_api_team_proto_init()
 	file_engine_api_cluster_proto_msgTypes[7].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[42].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[46].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[62].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[83].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[140].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[176].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[43].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[47].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[63].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[84].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[141].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[177].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   193,
+			NumMessages:   194,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

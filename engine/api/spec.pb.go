@@ -2546,6 +2546,7 @@ type Dependency struct {
 	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`     // name in the stack, or STACK/SERVICE of another one
 	Condition     string                 `protobuf:"bytes,2,opt,name=condition,proto3" json:"condition,omitempty"` // started | ready | done
 	Timeout       *durationpb.Duration   `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Role          string                 `protobuf:"bytes,4,opt,name=role,proto3" json:"role,omitempty"` // with ready: one ready task that has this role is enough
 	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2600,6 +2601,13 @@ func (x *Dependency) GetTimeout() *durationpb.Duration {
 		return x.Timeout
 	}
 	return nil
+}
+
+func (x *Dependency) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
 }
 
 func (x *Dependency) GetOrigin() string {
@@ -3686,11 +3694,13 @@ func (x *BackupKeep) GetYearly() uint32 {
 type SecretSpec struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Generate      int32                  `protobuf:"varint,2,opt,name=generate,proto3" json:"generate,omitempty"` // length of a random value, generated once; 0: not generated
-	External      bool                   `protobuf:"varint,3,opt,name=external,proto3" json:"external,omitempty"` // created with `orch secret create`
-	Digest        string                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`      // set by the engine
-	Source        *SecretSource          `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`      // unset: generated, or created with `orch secret create`
-	Own           bool                   `protobuf:"varint,6,opt,name=own,proto3" json:"own,omitempty"`           // set by the engine: an external secret has the stack's own value, not the cluster's
+	Generate      int32                  `protobuf:"varint,2,opt,name=generate,proto3" json:"generate,omitempty"`                         // length of a random value, generated once; 0: not generated
+	External      bool                   `protobuf:"varint,3,opt,name=external,proto3" json:"external,omitempty"`                         // created with `orch secret create`
+	Digest        string                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`                              // set by the engine
+	Source        *SecretSource          `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`                              // unset: generated, or created with `orch secret create`
+	Own           bool                   `protobuf:"varint,6,opt,name=own,proto3" json:"own,omitempty"`                                   // set by the engine: an external secret has the stack's own value, not the cluster's
+	Fixed         bool                   `protobuf:"varint,7,opt,name=fixed,proto3" json:"fixed,omitempty"`                               // rotate = False: its value must not change
+	FixedAdvice   string                 `protobuf:"bytes,8,opt,name=fixed_advice,json=fixedAdvice,proto3" json:"fixed_advice,omitempty"` // with fixed: what to do instead; may be empty
 	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3766,6 +3776,20 @@ func (x *SecretSpec) GetOwn() bool {
 		return x.Own
 	}
 	return false
+}
+
+func (x *SecretSpec) GetFixed() bool {
+	if x != nil {
+		return x.Fixed
+	}
+	return false
+}
+
+func (x *SecretSpec) GetFixedAdvice() string {
+	if x != nil {
+		return x.FixedAdvice
+	}
+	return ""
 }
 
 func (x *SecretSpec) GetOrigin() string {
@@ -4644,12 +4668,13 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06spread\x18\x02 \x03(\tR\x06spread\x12 \n" +
 	"\fmax_per_node\x18\x03 \x01(\x05R\n" +
 	"maxPerNode\x12\x18\n" +
-	"\x04near\x18\x04 \x01(\tB\x04\x88\xb5\x18\x05R\x04near\"\x91\x01\n" +
+	"\x04near\x18\x04 \x01(\tB\x04\x88\xb5\x18\x05R\x04near\"\xab\x01\n" +
 	"\n" +
 	"Dependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x123\n" +
-	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x16\n" +
+	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x18\n" +
+	"\x04role\x18\x04 \x01(\tB\x04\x88\xb5\x18\fR\x04role\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xb4\x04\n" +
 	"\rRolloutPolicy\x12 \n" +
 	"\vparallelism\x18\x01 \x01(\tR\vparallelism\x12/\n" +
@@ -4775,7 +4800,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05daily\x18\x02 \x01(\rB\x04\x88\xb5\x18\vR\x05daily\x12\x1c\n" +
 	"\x06weekly\x18\x03 \x01(\rB\x04\x88\xb5\x18\vR\x06weekly\x12\x1e\n" +
 	"\amonthly\x18\x04 \x01(\rB\x04\x88\xb5\x18\vR\amonthly\x12\x1c\n" +
-	"\x06yearly\x18\x05 \x01(\rB\x04\x88\xb5\x18\vR\x06yearly\"\xd9\x01\n" +
+	"\x06yearly\x18\x05 \x01(\rB\x04\x88\xb5\x18\vR\x06yearly\"\x9e\x02\n" +
 	"\n" +
 	"SecretSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
@@ -4783,7 +4808,9 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\bexternal\x18\x03 \x01(\bR\bexternal\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\tR\x06digest\x127\n" +
 	"\x06source\x18\x05 \x01(\v2\x15.orch.v1.SecretSourceB\b\x88\xb5\x18\a\x90\xb5\x18\x01R\x06source\x12\x16\n" +
-	"\x03own\x18\x06 \x01(\bB\x04\x88\xb5\x18\fR\x03own\x12\x16\n" +
+	"\x03own\x18\x06 \x01(\bB\x04\x88\xb5\x18\fR\x03own\x12\x1a\n" +
+	"\x05fixed\x18\a \x01(\bB\x04\x88\xb5\x18\fR\x05fixed\x12'\n" +
+	"\ffixed_advice\x18\b \x01(\tB\x04\x88\xb5\x18\fR\vfixedAdvice\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x8e\x01\n" +
 	"\fSecretSource\x12\x10\n" +
 	"\x03env\x18\x01 \x01(\tR\x03env\x12\x12\n" +

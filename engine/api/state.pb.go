@@ -4420,9 +4420,9 @@ type Op struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Seq   uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
 	// begin | replace | surge | adopt | drop | wait_healthy | pause | check | analyze | traffic | wait_signal | run |
-	// event | snapshot | succeed | fail
+	// event | snapshot | holders | succeed | fail
 	Kind      string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	Slots     []string               `protobuf:"bytes,3,rep,name=slots,proto3" json:"slots,omitempty"` // ids; the engine fills in those of a group
+	Slots     []string               `protobuf:"bytes,3,rep,name=slots,proto3" json:"slots,omitempty"` // ids; the engine fills in those of a group, and the holders of a role
 	Order     string                 `protobuf:"bytes,4,opt,name=order,proto3" json:"order,omitempty"`
 	Duration  *durationpb.Duration   `protobuf:"bytes,5,opt,name=duration,proto3" json:"duration,omitempty"` // pause, min_healthy
 	BegunAt   *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=begun_at,json=begunAt,proto3" json:"begun_at,omitempty"`
@@ -4437,17 +4437,19 @@ type Op struct {
 	Timeout   *durationpb.Duration   `protobuf:"bytes,15,opt,name=timeout,proto3" json:"timeout,omitempty"`                       // wait_healthy, wait_signal; unset: default
 	MaxFailed int32                  `protobuf:"varint,16,opt,name=max_failed,json=maxFailed,proto3" json:"max_failed,omitempty"` // wait_healthy ends immediately if more slots fail
 	Probe     *Probe                 `protobuf:"bytes,17,opt,name=probe,proto3" json:"probe,omitempty"`
-	Interval  *durationpb.Duration   `protobuf:"bytes,18,opt,name=interval,proto3" json:"interval,omitempty"`                                                                       // analyze
-	FailLimit int32                  `protobuf:"varint,19,opt,name=fail_limit,json=failLimit,proto3" json:"fail_limit,omitempty"`                                                   // analyze: number of bad samples that is tolerated
-	Text      string                 `protobuf:"bytes,20,opt,name=text,proto3" json:"text,omitempty"`                                                                               // event: its text; wait_signal: the signal's name; run: the job's; snapshot: the volumes'
-	Origin    string                 `protobuf:"bytes,21,opt,name=origin,proto3" json:"origin,omitempty"`                                                                           // "file:line:col" of the call
-	By        string                 `protobuf:"bytes,22,opt,name=by,proto3" json:"by,omitempty"`                                                                                   // wait_signal: who sent it
-	Removed   []string               `protobuf:"bytes,23,rep,name=removed,proto3" json:"removed,omitempty"`                                                                         // adopt: slots that the adopted ones replace
-	Samples   []*Sample              `protobuf:"bytes,24,rep,name=samples,proto3" json:"samples,omitempty"`                                                                         // check, analyze
-	Replicas  int32                  `protobuf:"varint,25,opt,name=replicas,proto3" json:"replicas,omitempty"`                                                                      // begin: desired number of slots
-	Nodes     []*Node                `protobuf:"bytes,26,rep,name=nodes,proto3" json:"nodes,omitempty"`                                                                             // begin: the slots' nodes, with the fields that batches depend on
-	Places    map[string]string      `protobuf:"bytes,27,rep,name=places,proto3" json:"places,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // begin: slot -> node id
-	Engine    bool                   `protobuf:"varint,28,opt,name=engine,proto3" json:"engine,omitempty"`                                                                          // the op is the engine's own, not the strategy's
+	Interval  *durationpb.Duration   `protobuf:"bytes,18,opt,name=interval,proto3" json:"interval,omitempty"`                     // analyze
+	FailLimit int32                  `protobuf:"varint,19,opt,name=fail_limit,json=failLimit,proto3" json:"fail_limit,omitempty"` // analyze: number of bad samples that is tolerated
+	// event: its text; wait_signal: the signal's name; run: the job's; snapshot: the volumes'; holders: the role's, or
+	// empty for all single roles
+	Text     string            `protobuf:"bytes,20,opt,name=text,proto3" json:"text,omitempty"`
+	Origin   string            `protobuf:"bytes,21,opt,name=origin,proto3" json:"origin,omitempty"`                                                                           // "file:line:col" of the call
+	By       string            `protobuf:"bytes,22,opt,name=by,proto3" json:"by,omitempty"`                                                                                   // wait_signal: who sent it
+	Removed  []string          `protobuf:"bytes,23,rep,name=removed,proto3" json:"removed,omitempty"`                                                                         // adopt: slots that the adopted ones replace
+	Samples  []*Sample         `protobuf:"bytes,24,rep,name=samples,proto3" json:"samples,omitempty"`                                                                         // check, analyze
+	Replicas int32             `protobuf:"varint,25,opt,name=replicas,proto3" json:"replicas,omitempty"`                                                                      // begin: desired number of slots
+	Nodes    []*Node           `protobuf:"bytes,26,rep,name=nodes,proto3" json:"nodes,omitempty"`                                                                             // begin: the slots' nodes, with the fields that batches depend on
+	Places   map[string]string `protobuf:"bytes,27,rep,name=places,proto3" json:"places,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // begin: slot -> node id
+	Engine   bool              `protobuf:"varint,28,opt,name=engine,proto3" json:"engine,omitempty"`                                                                          // the op is the engine's own, not the strategy's
 	// pause, wait_healthy: duration counts only within these hours (package hours); empty: always.
 	During string `protobuf:"bytes,29,opt,name=during,proto3" json:"during,omitempty"`
 	// traffic: percentage of the requests of which the new version gets copies.

@@ -372,6 +372,7 @@ const (
 	OpRun         = "run"
 	OpEvent       = "event"
 	OpSnapshot    = "snapshot"
+	OpHolders     = "holders"
 	OpSucceed     = "succeed"
 	OpFail        = "fail"
 )

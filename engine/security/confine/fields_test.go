@@ -90,7 +90,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	},
 	"Resources":  {elsewhere: "memory_limit", harmless: "cpus_milli memory cpus_limit_milli pids"},
 	"Placement":  {harmless: "constraints spread max_per_node near"},
-	"Dependency": {examined: "service", harmless: "condition timeout"},
+	"Dependency": {examined: "service", harmless: "condition timeout role"},
 	"RolloutPolicy": {
 		elsewhere: "strategy params_json",
 		harmless: "parallelism delay order monitor max_failure_ratio on_failure before after min_available max_surge " +
@@ -117,7 +117,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 			"verify_every",
 	},
 	"BackupKeep": {harmless: "hourly daily weekly monthly yearly"},
-	"SecretSpec": {examined: "name external own", harmless: "generate digest source"},
+	"SecretSpec": {examined: "name external own", harmless: "generate digest source fixed fixed_advice"},
 	"ConfigSpec": {examined: "content external", harmless: "name digest"},
 }
 
