@@ -128,13 +128,20 @@ var portFunc = &Func{
 				"address can't be kept appear as 192.0.0.8. Only for tcp and udp."},
 		{Name: "name", Kind: textKind, Default: "None",
 			Doc: `Name for SRV lookups: "metrics" resolves as _metrics._tcp.SERVICE.`},
+		{Name: "role", Kind: textKind, Default: "None",
+			Doc: "Forward the published port to the tasks that have this role, instead of the ready ones. Connections " +
+				"are reset when their task loses the role. Only for tcp."},
 	},
 	Example: `port(8888, publish = 80)`,
 	build: func(c *call) (starlark.Value, error) {
 		p := &api.PortSpec{
 			Target: uint32(c.int("target")), Publish: uint32(c.int("publish")), Protocol: c.str("protocol"),
 			Mode: c.str("mode"), HostIp: c.str("host_ip"), ProxyProtocol: c.bool("proxy_protocol"),
-			KeepClientAddress: c.bool("keep_client_address"), Name: c.str("name"), Origin: c.origin(),
+			KeepClientAddress: c.bool("keep_client_address"), Name: c.str("name"), Role: c.str("role"),
+			Origin: c.origin(),
+		}
+		if why := spec.PortRoleConflict(p); why != "" {
+			c.errorf("role", "%s", why)
 		}
 		if p.HostIp != "" {
 			if _, err := netip.ParseAddr(p.HostIp); err != nil {

@@ -137,6 +137,9 @@ var serviceFunc = &Func{
 				"it for peers whose health checks need each other. Routes only ever lead to ready tasks."},
 		{Name: "liveness", Kind: kindOf("health"), Default: "None",
 			Doc: "Liveness check: a task that fails it is replaced."},
+		{Name: "roles", Kind: rolesKind, Default: "{}",
+			Doc: "Roles that tasks may have, by name: role() or a check. ROLE.SERVICE resolves to a virtual address " +
+				"of the tasks that have the role."},
 		{Name: "alerts", Kind: list(kindOf("alert")), Default: "[]",
 			Doc: "Conditions to monitor while the service runs: alert()."},
 		{Name: "spread", Kind: list(textKind), Default: "[]",
@@ -303,6 +306,10 @@ func (c *call) servicePart(s *api.ServiceSpec) {
 	t.Health, t.Liveness = specOf[*api.HealthCheck](c, "health"), specOf[*api.HealthCheck](c, "liveness")
 	if t.Liveness.GetType() == api.HealthNone {
 		t.Liveness = nil // images declare none
+	}
+	t.Roles = c.roles()
+	if why := spec.RolesConflict(s); why != "" {
+		c.errorf("roles", "%s", why)
 	}
 	s.Placement.Spread, s.Placement.MaxPerNode = c.strings("spread"), int32(c.int("max_per_node"))
 	for _, key := range s.Placement.Spread {

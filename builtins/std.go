@@ -95,6 +95,7 @@ var Funcs = slices.Concat(
 	[]*Func{compressFunc, stickyFunc, taskTLSFunc},
 	[]*Func{volumeFunc, mountFunc, bindFunc, tmpfsFunc, backupFunc, dumpFunc, secretFunc, configFunc},
 	healthFuncs,
+	[]*Func{roleFunc},
 	taskAttributes,
 	[]*Func{resourcesFunc, restartFunc},
 	dependencyFuncs,

@@ -103,6 +103,7 @@ var constructors = map[string]string{
 	"probe":      `probe.http("http://HOST/PATH")`,
 	"resources":  `resources(memory = "256Mi")`,
 	"restart":    `restart("on-failure")`,
+	"role":       `role(health.http("/primary", port = 8008), single = True)`,
 	"rollout":    "rollout(parallelism = 2)",
 	"route":      `route("shop.example.com")`,
 	"secret":     `secret("NAME", generate = 32)`,

@@ -18,3 +18,12 @@ func CheckCommand(h *HealthCheck) string {
 	}
 	return text
 }
+
+// Checks returns the checks of a task's readiness, liveness and roles. The first two may be nil.
+func Checks(t *TaskSpec) []*HealthCheck {
+	all := []*HealthCheck{t.GetHealth(), t.GetLiveness()}
+	for _, r := range t.GetRoles() {
+		all = append(all, r.Check)
+	}
+	return all
+}

@@ -61,7 +61,11 @@ func FillSecrets(text string, values map[string]string) string {
 
 // CommandWords returns the words of a program's entrypoint, command and health checks.
 func CommandWords(t *TaskSpec) []string {
-	return slices.Concat(t.GetEntrypoint(), t.GetCommand(), t.GetHealth().GetCommand(), t.GetLiveness().GetCommand())
+	words := slices.Concat(t.GetEntrypoint(), t.GetCommand())
+	for _, check := range Checks(t) {
+		words = append(words, check.GetCommand()...)
+	}
+	return words
 }
 
 // CommandSecrets returns the names of the secrets whose values are in a task's CommandWords, or in those or the env of

@@ -21,7 +21,7 @@ func Isolated(n *api.Node) string {
 func HasNetworkCheck(t *api.TaskSpec) bool {
 	connects := func(c *api.HealthCheck) bool { return c.GetType() == api.HealthHTTP || c.GetType() == api.HealthTCP }
 	return t.GetRuntime() == api.RuntimeDocker &&
-		(connects(t.Health) || connects(t.Liveness) || slices.ContainsFunc(sidecarTasks(t), HasNetworkCheck))
+		(slices.ContainsFunc(api.Checks(t), connects) || slices.ContainsFunc(sidecarTasks(t), HasNetworkCheck))
 }
 
 // PodmanLimits says what is known not to work on a node for which HasPodman holds.

@@ -45,6 +45,7 @@ func Normalize(s *api.StackSpec) {
 		if t == nil {
 			continue
 		}
+		slices.SortStableFunc(t.Roles, func(a, b *api.Role) int { return strings.Compare(a.Name, b.Name) })
 		slices.SortStableFunc(t.Mounts, func(a, b *api.Mount) int { return strings.Compare(a.Target, b.Target) })
 		for _, refs := range [][]*api.FileRef{t.Secrets, t.Configs} {
 			slices.SortStableFunc(refs, func(a, b *api.FileRef) int {
@@ -200,6 +201,7 @@ func (v *validator) service(s *api.ServiceSpec) {
 	v.near(s)
 	v.autoscale(s)
 	v.sidecars(s)
+	v.roles(s)
 	for _, d := range s.DependsOn {
 		on, ok := v.services[d.Service]
 		switch {

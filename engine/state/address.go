@@ -140,6 +140,7 @@ func (w *writer) putServiceRow(svc *api.Service) {
 				}
 			}
 		}
+		svc.Roles = w.serviceRoles(svc)
 	}
 	w.put(serviceTable, svc)
 }
@@ -159,6 +160,11 @@ func addressesOf(row any) (all []string) {
 	case *api.Service:
 		for name, a := range r.Addresses {
 			all = append(all, addressKey(NetworkID(r.Stack, name), a))
+		}
+		for _, role := range r.Roles {
+			for name, a := range role.Addresses {
+				all = append(all, addressKey(NetworkID(r.Stack, name), a))
+			}
 		}
 	}
 	return all

@@ -182,7 +182,7 @@ func (w *writer) report(r *api.ReportStatus) {
 			continue
 		}
 		t := shallow(old)
-		t.Status = s
+		t.Status, t.RoleSince = s, w.roleSince(old, s)
 		if (t.Note != "" || t.NotePhrase != nil) && s.Ready {
 			w.forgetAbandoned(t.SlotId)
 		}

@@ -154,7 +154,7 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 		svc.StableSpec, svc.StableVersion, svc.StableRelease = s, version, r.Number
 	}
 	if old != nil { // declared again before its last task has ended
-		svc.CreatedAt, svc.Run, svc.Addresses = old.CreatedAt, old.Run, old.Addresses
+		svc.CreatedAt, svc.Run, svc.Addresses, svc.Roles = old.CreatedAt, old.Run, old.Addresses, old.Roles
 		svc.DeclaredRun, svc.EndedRuns = old.DeclaredRun, old.EndedRuns
 		svc.Tolerated = old.Tolerated && old.Version == version
 		w.noteSchedule(old, svc)

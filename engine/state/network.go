@@ -112,7 +112,7 @@ func (w *writer) wanted(r *api.Release, name string) int {
 	n := 0
 	for _, s := range r.Spec.Services {
 		if slices.Contains(s.Task.GetNetworks(), name) {
-			n += 2*int(spec.MaxReplicas(s)) + 1
+			n += 2*int(spec.MaxReplicas(s)) + 1 + len(s.Task.Roles)
 		}
 	}
 	return n

@@ -67,12 +67,12 @@ func IsUnready(t *api.Task) bool {
 // part is the entry of a task in the endpoint table.
 type part struct {
 	rotation Rotation
-	listed   bool // the table has the task: it gets traffic, or has addresses in networks
+	listed   bool // the table has the task: it gets traffic, or has a role or addresses in networks
 }
 
 func partOf(t *api.Task) part {
 	r := RotationOf(t)
-	return part{r, r != Out || OnNetworks(t)}
+	return part{r, r != Out || OnNetworks(t) || Live(t) && len(t.RoleSince) > 0}
 }
 
 // OnNetworks reports whether a task has addresses in networks across hosts, and runs or will run.
@@ -127,7 +127,7 @@ func (w *writer) putTask(old, t *api.Task) {
 	was, is := partOf(old), partOf(t)
 	isUnready := IsUnready(t)
 	hasMoved := old.GetStatus().GetAddress() != t.Status.GetAddress()
-	if (was != is || is.rotation != Out && hasMoved ||
+	if (was != is || (is.rotation != Out || len(t.RoleSince) > 0) && hasMoved || w.changesRoles(old, t) ||
 		(isUnready != IsUnready(old) || isUnready && hasMoved) && w.Service(t.ServiceId).GetSpec().GetServeUnready()) &&
 		Reached(w.View, t.ServiceId, t.Version) {
 		t.Epoch = w.index

@@ -97,6 +97,7 @@ func TestUpgradesKeepGoing(t *testing.T) {
 	for _, r := range reports.Reports {
 		for _, s := range r.Statuses {
 			s.ImageHealth.HttpHeaders = nil // the check of an image is a command
+			s.Roles = nil                   // a task only has roles once the cluster knows them
 		}
 	}
 	for want, c := range map[uint32]*api.Command{

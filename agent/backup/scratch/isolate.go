@@ -25,7 +25,7 @@ type Data struct {
 func (s *Space) isolated(as *api.Assignment, data Data) (*task.Task, error) {
 	spec := proto.CloneOf(as.Spec)
 	spec.Networks, spec.HostPorts, spec.Dns, spec.DnsSearch, spec.Sidecars = nil, nil, nil, nil, nil
-	spec.Pid, spec.Ipc, spec.Devices, spec.Liveness, spec.Mounts = "", "", nil, nil, nil
+	spec.Pid, spec.Ipc, spec.Devices, spec.Liveness, spec.Roles, spec.Mounts = "", "", nil, nil, nil, nil
 	spec.Log = nil // its output is for errors, and not for the service's log collector
 	if spec.Env == nil {
 		spec.Env = map[string]string{}

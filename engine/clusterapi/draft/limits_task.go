@@ -67,6 +67,9 @@ func (p program) check(alerts []*api.AlertSpec) {
 	}
 	p.command(cmp.Or(t.Health.GetOrigin(), p.origin), "its health check", t.Health.GetCommand(), env)
 	p.command(cmp.Or(t.Liveness.GetOrigin(), p.origin), "its liveness check", t.Liveness.GetCommand(), env)
+	for _, r := range t.Roles {
+		p.command(cmp.Or(r.Check.GetOrigin(), p.origin), fmt.Sprintf("role %q", r.Name), r.Check.GetCommand(), env)
+	}
 	for _, a := range alerts {
 		p.command(cmp.Or(a.Origin, p.origin), fmt.Sprintf("alert %q", a.Name), a.Check.GetCommand(), env)
 	}

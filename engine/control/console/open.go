@@ -48,7 +48,7 @@ func taskOf(declared *api.TaskSpec) (t *api.TaskSpec, notes []string) {
 	for _, s := range t.Sidecars {
 		notes = append(notes, fmt.Sprintf("sidecar %q is not started", s.Name))
 	}
-	t.Sidecars, t.Mounts, t.HostPorts, t.Health, t.Liveness, t.Log = nil, nil, nil, nil, nil, nil
+	t.Sidecars, t.Mounts, t.HostPorts, t.Health, t.Liveness, t.Roles, t.Log = nil, nil, nil, nil, nil, nil, nil
 	t.Hostname = "" // Docker's DNS would resolve it
 	if r := t.Resources; r != nil {
 		r.CpusMilli, r.Memory = 0, 0
