@@ -195,7 +195,8 @@ func (a *Agent) Run(ctx context.Context) error {
 		NodeID: a.cfg.NodeID, Name: a.cfg.Name, Client: &http.Client{Transport: transport}, Engines: a.cfg.Engines,
 		Worker: a.worker, Network: a.plane, Volumes: a.volumes, Backups: a.backups, Answer: a.answer,
 		Requests: a.plane, Facts: facts, Observed: a.plane.Observed,
-		Membership: a.membership, Refused: a.cfg.Refused, Connected: a.connected.Store, Logger: a.cfg.Logger,
+		Membership: a.membership, Refused: a.cfg.Refused, Logger: a.cfg.Logger,
+		Connected: func(is bool) { a.connected.Store(is); a.plane.SetConnected(is) },
 	})
 	close(a.detached)
 	<-ctx.Done()

@@ -124,12 +124,14 @@ func (p *Plane) Run(ctx context.Context, up chan<- struct{}) {
 		return
 	}
 	work.Go(func() { p.networks.admission.Run(ctx) })
+	work.Go(func() { p.resetAfterRoles(ctx) })
 	if p.networks.mesh == nil {
 		return
 	}
 	work.Go(func() { p.networks.overlay.Run(ctx) })
 	work.Go(func() { p.keepPaths(ctx) })
 	work.Go(func() { p.resetLost(ctx) })
+	work.Go(func() { p.probeHolders(ctx) })
 }
 
 // Tend does the periodic upkeep that no event triggers: it renews the mesh's key and

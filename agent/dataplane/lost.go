@@ -3,6 +3,7 @@ package dataplane
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"slices"
 	"sync"
@@ -27,10 +28,9 @@ const (
 // resetLost resets the connections from this node's tasks to lost tasks, until ctx ends.
 func (p *Plane) resetLost(ctx context.Context) {
 	var before endpoints.Presence
-	var mu sync.Mutex
-	unsettled, logged := map[string]bool{}, ""
+	s := searcher{logger: p.cfg.Logger, warning: "connections to lost tasks may hang until they time out"}
 	for wake.Sleep(ctx, resetPause) {
-		if len(unsettled) == 0 {
+		if len(s.unsettled) == 0 {
 			select {
 			case <-ctx.Done():
 				return
@@ -38,32 +38,48 @@ func (p *Plane) resetLost(ctx context.Context) {
 			}
 		}
 		now := p.Presence()
-		affected := now.Affected(before, unsettled)
-		before, unsettled = now, map[string]bool{}
-		var work errgroup.Group
-		work.SetLimit(resetsAtOnce)
-		for _, n := range affected {
-			work.Go(func() error {
-				var waits bool
-				err := sockets.InNamespace(n.Path, func() (err error) {
-					waits, err = p.resetLostIn(ctx, n, now)
-					return err
-				})
-				if errors.Is(err, os.ErrNotExist) { // the task has ended
-					return nil
-				}
-				if waits || err != nil && !errors.Is(err, errors.ErrUnsupported) {
-					mu.Lock()
-					defer mu.Unlock()
-					unsettled[n.Task] = true
-				}
+		s.search(now.Affected(before, s.unsettled), func(n *api.Namespace) (bool, error) {
+			return p.resetLostIn(ctx, n, now)
+		})
+		before = now
+	}
+}
+
+// searcher searches namespaces for connections to reset.
+type searcher struct {
+	logger    *slog.Logger
+	warning   string          // for errors
+	logged    string          // the latest one
+	unsettled map[string]bool // tasks whose namespaces have to be searched again
+}
+
+// search calls reset in each namespace. That reports whether connections there wait for a later search.
+func (s *searcher) search(namespaces []*api.Namespace, reset func(*api.Namespace) (waits bool, err error)) {
+	s.unsettled = map[string]bool{}
+	var mu sync.Mutex
+	var work errgroup.Group
+	work.SetLimit(resetsAtOnce)
+	for _, n := range namespaces {
+		work.Go(func() error {
+			var waits bool
+			err := sockets.InNamespace(n.Path, func() (err error) {
+				waits, err = reset(n)
 				return err
 			})
-		}
-		if err := work.Wait(); err != nil && err.Error() != logged {
-			logged = err.Error()
-			p.cfg.Logger.Warn("connections to lost tasks may hang until they time out", "error", err)
-		}
+			if errors.Is(err, os.ErrNotExist) { // the task has ended
+				return nil
+			}
+			if waits || err != nil && !errors.Is(err, errors.ErrUnsupported) {
+				mu.Lock()
+				defer mu.Unlock()
+				s.unsettled[n.Task] = true
+			}
+			return err
+		})
+	}
+	if err := work.Wait(); err != nil && err.Error() != s.logged {
+		s.logged = err.Error()
+		s.logger.Warn(s.warning, "error", err)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 const (
 	// probePort is that of the discard service (RFC 863), on which no task listens.
 	probePort = 9
+	anyPort   = 0
 	udpHeader = 8
 	// Type and code of ICMP's "port unreachable".
 	unreachable, portUnreachable = 3, 3
@@ -42,6 +43,9 @@ func unreached(ctx context.Context, targets map[string][]string, size int) (map[
 	}
 	left, payload := maps.Clone(targets), make([]byte, max(size-ipHeader-udpHeader, 0))
 	port, buffer := probes.LocalAddr().(*net.UDPAddr).Port, make([]byte, 1<<10)
+	if size == 0 {
+		port = anyPort // probes that run at the same time share the one reply a second
+	}
 	for len(left) > 0 && ctx.Err() == nil {
 		next := time.Now().Add(resendInterval)
 		if err := errors.Join(replies.SetDeadline(next), probes.SetDeadline(next)); err != nil {
@@ -73,5 +77,6 @@ func isReply(message []byte, port int) bool {
 	if len(message) < icmpHeader+ipHeader+udpHeader || message[0] != unreachable || message[1] != portUnreachable {
 		return false
 	}
-	return int(binary.BigEndian.Uint16(message[icmpHeader+ipHeader:])) == port // probes have no IP options
+	// Probes have no IP options.
+	return port == anyPort || int(binary.BigEndian.Uint16(message[icmpHeader+ipHeader:])) == port
 }

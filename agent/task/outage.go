@@ -56,6 +56,7 @@ func (o Outage) Apply(s *api.TaskStatus) *api.TaskStatus {
 		return s
 	}
 	s.Ready, s.Message, s.UnobservedSince = false, "its state is unknown: "+o.Reason, timestamppb.New(o.Unobserved)
+	s.Roles = nil
 	if s.State < api.TaskState_TASK_STATE_STARTING {
 		if s.Message = o.Reason; s.HostFaultSince == nil {
 			s.HostFaultSince = s.UnobservedSince

@@ -174,13 +174,7 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 	during, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var checks sync.WaitGroup
-	exec := func(ctx context.Context, argv []string) (int, string, error) {
-		exit, output, err := a.outputOf(ctx, api.FillWords(argv, a.t.Secrets))
-		if task.HostFault(err) || err != nil && !a.isAnswered(during) {
-			err = fmt.Errorf("%w: %v", health.ErrNotProbed, err) // not as a timeout, which would count
-		}
-		return exit, output, err
-	}
+	exec := a.checkCommand(during)
 	failed := make(chan string, 2) // why the task has to end
 	liveness := func(h Health) {
 		if h.GivenUp && during.Err() == nil {
@@ -225,6 +219,17 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 		a.runtimeFailed(ctx, err)
 	default:
 		a.observed = &ended
+	}
+}
+
+// checkCommand returns the function that runs the commands of checks, until during ends.
+func (a *actor) checkCommand(during context.Context) func(context.Context, []string) (int, string, error) {
+	return func(ctx context.Context, argv []string) (int, string, error) {
+		exit, output, err := a.outputOf(ctx, api.FillWords(argv, a.t.Secrets))
+		if task.HostFault(err) || err != nil && !a.isAnswered(during) {
+			err = fmt.Errorf("%w: %v", health.ErrNotProbed, err) // not as a timeout, which would count
+		}
+		return exit, output, err
 	}
 }
 

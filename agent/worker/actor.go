@@ -23,6 +23,8 @@ type actor struct {
 	changes wake.Signal // what Next considers may have changed
 	revised wake.Signal // revision has changed
 	doubt   wake.Signal // what attend considers may have changed
+	// announced is set with each change of the status, for checkRoles.
+	announced wake.Signal
 	// sidecars are those of the task; nil: it has none.
 	sidecars *sidecars
 	logged   logarchive.Task

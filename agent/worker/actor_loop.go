@@ -25,6 +25,7 @@ func (a *actor) run(ctx context.Context) {
 	defer attending.Wait()
 	defer cancel()
 	attending.Go(func() { a.attend(ctx) })
+	attending.Go(func() { a.checkRoles(ctx) })
 	defer a.watchDeadline()()
 	for ctx.Err() == nil {
 		var seen task.Observed

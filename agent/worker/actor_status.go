@@ -32,6 +32,9 @@ func (a *actor) update(change func(*api.TaskStatus)) {
 	if s.State != a.status.State || s.StateSince == nil {
 		s.StateSince = timestamppb.Now()
 	}
+	if !mayHaveRoles(s) {
+		s.Roles = nil
+	}
 	if s.Ready {
 		s.Message = "" // messages explain why a task isn't ready
 	}
@@ -53,6 +56,7 @@ func (a *actor) announce() {
 	a.w.mu.Unlock()
 	a.w.reports.Set()
 	a.w.localChanges.Set()
+	a.announced.Set()
 }
 
 // report returns the status for the engine, or nil if the agent has not observed the

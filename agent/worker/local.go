@@ -25,6 +25,7 @@ func (w *Worker) localTasks() map[string]LocalTask {
 func (a *actor) local() (t LocalTask, known bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	ready := a.outage.Apply(a.status).Ready && a.status.State == api.TaskState_TASK_STATE_RUNNING
-	return LocalTask{Address: a.status.Address, Ready: ready, Namespace: a.namespace}, a.reported
+	s := a.outage.Apply(a.status)
+	ready := s.Ready && s.State == api.TaskState_TASK_STATE_RUNNING
+	return LocalTask{Address: s.Address, Ready: ready, Namespace: a.namespace, Roles: s.Roles}, a.reported
 }

@@ -19,6 +19,7 @@ type LocalTask struct {
 	Address   string
 	Ready     bool
 	Namespace string // path of its network namespace; empty: that of the host
+	Roles     []string
 }
 
 // Checks runs a health check on a task until ctx ends, and reports each change of

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -37,6 +39,7 @@ func (f *feed) note(d state.Delta) {
 		}
 		if before.GetSpec() != after.GetSpec() || before.GetRemoved() != after.GetRemoved() ||
 			len(before.GetAddresses()) != len(after.GetAddresses()) ||
+			!slices.EqualFunc(before.GetRoles(), after.GetRoles(), isSameRole) ||
 			!maps.Equal(before.GetNamedSince(), after.GetNamedSince()) ||
 			state.IsAsleep(before) != state.IsAsleep(after) ||
 			(state.Replicas(before) == 0) != (state.Replicas(after) == 0) {
@@ -78,6 +81,8 @@ func (f *feed) note(d state.Delta) {
 		}
 	}
 }
+
+func isSameRole(a, b *api.ServiceRole) bool { return proto.Equal(a, b) }
 
 // sides returns a row before and after a change. before is nil for a new row, after for a deleted one.
 func sides[T any](d state.Delta) (before, after T) {

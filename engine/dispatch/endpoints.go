@@ -98,6 +98,7 @@ func (a assigner) service(svc *api.Service) *api.EndpointService {
 		ComposeProject: svc.Spec.GetComposeProject(), NetworkNames: byNetwork(svc.Stack, svc.Spec.GetNetworkNames()),
 		NamedSince: byNetwork(svc.Stack, state.NamedSince(svc)),
 	}
+	addRoles(s, svc)
 	if auto := svc.Spec.GetAutoscale(); auto != nil {
 		s.Autoscaled, s.Asleep, s.Ignore = true, state.IsAsleep(svc) && !s.Idle, auto.Ignore
 	}
@@ -119,6 +120,21 @@ func (a assigner) service(svc *api.Service) *api.EndpointService {
 		s.MirrorPercent, s.MirrorMethods = t.Mirror, t.Methods
 	}
 	return s
+}
+
+// addRoles adds a service's roles to its row. It moves their published ports to a field that older agents don't see.
+func addRoles(s *api.EndpointService, svc *api.Service) {
+	for _, r := range svc.Roles {
+		addresses := byNetwork(svc.Stack, r.Addresses)
+		s.Roles = append(s.Roles, &api.ServiceRole{Name: r.Name, Single: r.Single, Addresses: addresses})
+	}
+	s.Ports = slices.Clone(s.Ports)
+	for i, p := range s.Ports {
+		if p.Role != "" {
+			s.RolePorts, s.Ports[i] = append(s.RolePorts, p), proto.CloneOf(p)
+			s.Ports[i].Publish = 0
+		}
+	}
 }
 
 // addConfig adds a config that a route refers to to a service's row.
@@ -235,7 +251,7 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 	if t.Console != nil { // nodes route its packets, but no name resolves to it
 		service += state.ConsoleSuffix
 	}
-	return &api.Endpoint{
+	e := &api.Endpoint{
 		TaskId: t.Id, ServiceId: service, NodeId: t.NodeId, Address: t.Status.GetAddress(),
 		Draining: part == state.Draining, Starting: part == state.Out,
 		Version: t.Version, HostPorts: task.GetHostPorts(), Resolvers: task.GetDns(),
@@ -244,6 +260,10 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 		Unready:    state.IsUnready(t) && v.Service(t.ServiceId).GetSpec().GetServeUnready(),
 		AsksDocker: len(task.GetDockerAliases()) > 0,
 	}
+	if len(task.GetRoles()) > 0 {
+		e.RoleSince, e.Stopping, e.Unreachable = t.RoleSince, !state.Wanted(t), t.Unreachable
+	}
+	return e
 }
 
 // byNetwork returns values by network id instead of network name.

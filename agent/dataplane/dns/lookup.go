@@ -12,7 +12,7 @@ import (
 
 // found is the result of looking up a name.
 type found struct {
-	service   *api.NamedService
+	service   *api.NamedService // nil for a role, which has no SRV records
 	addresses []string
 	virtual   bool
 	port      string // SRV: only ports of this name; "": all
@@ -82,6 +82,9 @@ func lookup(zones []*zone, c *api.NameClient, name string) *found {
 	if len(labels) == 3 && strings.HasPrefix(labels[0], "_") && (labels[1] == "_tcp" || labels[1] == "_udp") {
 		port, name = labels[0][1:], labels[2]
 	}
+	if f := lookupRole(zones, stack, name); f != nil {
+		return f
+	}
 	for _, z := range zones {
 		for _, r := range readings(name) {
 			for _, s := range z.of(stack, r.service) {
@@ -107,6 +110,20 @@ func lookup(zones []*zone, c *api.NameClient, name string) *found {
 				f.addresses = append(f.addresses, s.Virtual)
 			}
 			return f
+		}
+	}
+	return nil
+}
+
+// lookupRole returns the virtual address of "ROLE.NAME" or "ROLE.NAME.STACK", or nil. It comes first, so that no stack
+// on a shared network takes "primary.db" over by being named db.
+func lookupRole(zones []*zone, stack, name string) *found {
+	role, service, _ := strings.Cut(name, ".")
+	for _, z := range zones {
+		for _, s := range z.of(stack, service) {
+			if a := s.Roles[role]; a != "" {
+				return &found{addresses: []string{a}, virtual: true}
+			}
 		}
 	}
 	return nil
@@ -193,7 +210,7 @@ func (f *found) reply(q *dns.Msg) *dns.Msg {
 			a.Answer = append(a.Answer, &dns.A{Hdr: header(ask.Name, dns.TypeA), A: net.ParseIP(address)})
 		}
 	case dns.TypeSRV:
-		for _, t := range f.service.Tasks {
+		for _, t := range f.service.GetTasks() {
 			if !t.Ready || !f.virtual && !slices.Contains(f.addresses, t.Address) {
 				continue
 			}

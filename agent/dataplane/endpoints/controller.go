@@ -67,9 +67,9 @@ type Controller struct {
 	dirty   wake.Signal // the table, or the state of local tasks, has changed
 	ended   wake.Signal // connections have ended, or a table has come into effect
 
-	presenceChanged wake.Signal
+	presenceChanged, rolesChanged, doubtsChanged wake.Signal
 
-	taskNeedsDNSPort, isDNSPortFree atomic.Bool
+	taskNeedsDNSPort, isDNSPortFree, isConnected atomic.Bool
 
 	mu       sync.Mutex
 	table    table
@@ -77,6 +77,7 @@ type Controller struct {
 	applied  uint64 // epoch of the table in effect
 	followed *api.Followed
 	inside   *insides
+	roleEnds roleEnds
 
 	paths       map[string]taskPath // of transparent targets, by task; only Run changes it
 	portsFailed error               // see Ports
@@ -129,11 +130,13 @@ func (p *Controller) apply(ctx context.Context) (complete bool) {
 	published.Routes = append(published.Routes, inside...)
 	var overlay *api.Overlay
 	var namespaces []*api.Namespace
+	var shrunk map[string]bool
 	if p.Overlay != nil {
 		overlay = p.table.overlay(p.Node)
 	}
 	if p.Virtual != nil {
 		namespaces = p.table.namespaces(p.Node, p.local, p.ports())
+		shrunk = p.roleEnds.allow(p.table.allowedTargets(p.Node, p.local))
 	}
 	inbound := p.table.inbound(p.Node, inside, len(overlay.GetPeers()) > 0)
 	stacks, gateways, local := p.table.autoscaledStacks(), p.table.gateways(), p.local
@@ -172,7 +175,10 @@ func (p *Controller) apply(ctx context.Context) (complete bool) {
 	if p.Virtual != nil {
 		p.mu.Lock()
 		names = p.table.names(p.Node, p.local, settled)
+		p.roleEnds.written(namespaces, settled, shrunk)
 		p.mu.Unlock()
+		p.rolesChanged.Set()
+		p.doubtsChanged.Set()
 	}
 	if failed == nil {
 		failed = p.Proxy.Resolve(names)

@@ -46,7 +46,7 @@ func (t *table) names(node string, local map[string]Local, settled map[string]bo
 			stack, name, _ := strings.Cut(sid, "/")
 			named := &api.NamedService{
 				Name: name, Stack: stack, Virtual: s.Addresses[id], Ports: s.Ports, Aliases: s.Aliases,
-				ComposeProject: s.ComposeProject, NamedSince: s.NamedSince[id],
+				ComposeProject: s.ComposeProject, NamedSince: s.NamedSince[id], Roles: roleNames(s, id),
 			}
 			for _, e := range t.byService[sid] {
 				if a := e.Addresses[id]; a != "" {

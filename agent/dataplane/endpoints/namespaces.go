@@ -62,5 +62,8 @@ func (t *table) virtuals(node string, local map[string]Local, ports *insides) ma
 			all[network] = append(all[network], v)
 		}
 	}
+	for _, v := range t.roleVirtuals(node, local) {
+		all[v.network] = append(all[v.network], &api.Virtual{Address: v.address, Targets: t.answering(v.network, v.open)})
+	}
 	return all
 }

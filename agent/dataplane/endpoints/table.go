@@ -17,8 +17,9 @@ import (
 // Local is the state of one of the node's own tasks, which the node knows before the engine does.
 type Local struct {
 	Address   string
-	Ready     bool   // new connections may go there
-	Namespace string // path of its network namespace, if it has one of its own
+	Ready     bool     // new connections may go there
+	Namespace string   // path of its network namespace, if it has one of its own
+	Roles     []string // whose checks pass
 }
 
 // table is the endpoint table. It is not safe for concurrent use.
@@ -28,6 +29,8 @@ type table struct {
 	endpoints map[string]*api.Endpoint
 	nodes     nat.Nodes
 	networks  map[string]*api.EndpointNetwork
+
+	silent map[string]bool // see SetSilent
 
 	byService, byNode index
 	peers             *peers // see peersOf; nil: the nodes have changed
@@ -60,7 +63,7 @@ func (t *table) follow(m *api.Endpoints) {
 		delete(t.certificates, name)
 	}
 	for _, s := range m.Services {
-		t.services[s.Id], t.secrets[s.Id] = s, fromSecrets(s)
+		t.services[s.Id], t.secrets[s.Id] = withRolePorts(s), fromSecrets(s)
 	}
 	for _, n := range m.Networks {
 		t.networks[n.Id] = n
@@ -117,6 +120,9 @@ func (t *table) routes(node string, local map[string]Local) []*api.Route {
 				Steered: s.Steered, NewPercent: s.NewPercent,
 				MirrorPercent: s.MirrorPercent, MirrorMethods: s.MirrorMethods,
 				Targets: t.publishedTargets(id, byService[id], p, node, local),
+			}
+			if p.Role != "" {
+				t.leadToRole(r, p, byService[id], node, local)
 			}
 			for _, target := range r.Targets {
 				target.Transparent = p.KeepClientAddress

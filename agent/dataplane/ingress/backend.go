@@ -51,16 +51,18 @@ type backend struct {
 	affinity atomic.Pointer[affinity] // nil: clients don't stay with a task
 	secure   atomic.Pointer[taskTLS]  // nil: tasks are reached without TLS
 	meter    atomic.Pointer[meter]    // nil: the load isn't counted
+	forRole  atomic.Bool              // see api.Route
 	gauges   *gauges                  // of the publisher
 
 	mu         sync.Mutex
 	service    string
 	wokeAt     time.Time // when a service with autoscale got its first target
 	targets    []*api.Target
-	counts     map[string]int // connections, or requests, by task
-	turn       int            // where to start among equal targets
-	proxied    bool           // tasks get the client's address by the PROXY protocol
-	steered    bool           // fresh targets get newPercent of the traffic
+	counts     map[string]int    // connections, or requests, by task
+	tenures    map[string]tenure // by task
+	turn       int               // where to start among equal targets
+	proxied    bool              // tasks get the client's address by the PROXY protocol
+	steered    bool              // fresh targets get newPercent of the traffic
 	newPercent int
 	flows      flows // udp
 	waiting    int
@@ -83,6 +85,7 @@ func (b *backend) set(r *api.Route) {
 	if r.Autoscaled != nil && len(b.targets) == 0 {
 		b.wokeAt = time.Now()
 	}
+	b.setTenures(r)
 	b.lead(r.Targets)
 }
 
@@ -168,6 +171,7 @@ func (b *backend) leave() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.gone = true
+	b.setTenures(nil)
 	b.lead(nil)
 	close(b.news)
 	b.news = make(chan struct{})

@@ -188,7 +188,7 @@ func (p *Publisher) backend(r *api.Route) *backend {
 	b := &backend{
 		name: fmt.Sprintf("%d.service", p.created), counters: &p.counters, dial: p.Dial, ended: p.Ended,
 		limits: p.Limits.orDefault(), pump: &p.pump, sources: &p.sources, gauges: &p.gauges,
-		counts: map[string]int{}, news: make(chan struct{}),
+		counts: map[string]int{}, tenures: map[string]tenure{}, news: make(chan struct{}),
 	}
 	if r.Protocol == api.ProtocolUDP {
 		b.awaitAnswers = p.awaitAnswers

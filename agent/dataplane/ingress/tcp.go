@@ -14,7 +14,7 @@ import (
 )
 
 // With protocol "tcp", the pump's event loops accept a client, connect it to a task on this node and forward its bytes.
-// Only a client that has to wait, be retried or go through a relay gets a goroutine.
+// Only a client that has to wait, be retried, go through a relay or end with a role gets a goroutine.
 
 // serveTCP serves until ctx ends or the listener fails. Connections continue until conns ends.
 func (f *frontend) serveTCP(ctx, conns context.Context, l *net.TCPListener) error {
@@ -26,7 +26,7 @@ func (f *frontend) serveTCP(ctx, conns context.Context, l *net.TCPListener) erro
 		f.work.Add(1)
 		c := &caller{ctx: conns, to: f.backend, work: f.work, target: f.pick(nil), start: time.Now()}
 		c.visit = f.meter.Load().arrive()
-		if r.Call = c; c.target == nil || f.isRelayed(c.target) {
+		if r.Call = c; c.target == nil || f.isRelayed(c.target) || f.forRole.Load() {
 			return r
 		}
 		if at, err := netip.ParseAddrPort(c.target.Address); err == nil && at.Addr().Zone() == "" {
@@ -45,8 +45,9 @@ type caller struct {
 	ctx    context.Context
 	to     *backend
 	work   *sync.WaitGroup
-	target *api.Target // that is reserved for it; nil: none
-	start  time.Time   // of connecting to the target
+	target *api.Target     // that is reserved for it; nil: none
+	start  time.Time       // of connecting to the target
+	tenure context.Context // of the target, see tenureOf
 	visit  visit
 }
 
@@ -110,6 +111,13 @@ func (c *caller) serve(client net.Conn, from net.Addr, tried tries, start func(t
 	}
 	defer server.Close()
 	defer context.AfterFunc(c.ctx, func() { server.Close() })()
+	if c.tenure != nil {
+		defer context.AfterFunc(c.tenure, func() {
+			resetOnClose(client)
+			client.Close()
+			server.Close()
+		})()
+	}
 	if c.to.sendsAddress() {
 		if _, err := server.Write(proxyHeader(from, client.LocalAddr())); err != nil {
 			return
@@ -118,14 +126,18 @@ func (c *caller) serve(client net.Conn, from net.Addr, tried tries, start func(t
 	if start(server) != nil {
 		return
 	}
-	if joined = c.to.join(client, server, nil, nil, c.Ended); !joined {
+	if joined = c.tenure == nil && c.to.join(client, server, nil, nil, c.Ended); !joined {
 		pourBoth(client, server, nil, nil)
 	}
 }
 
 // connect connects to the reserved target, or else to another one. It waits while none is in rotation.
 func (c *caller) connect(client netip.Addr, tried tries) net.Conn {
-	ctx, cancel := context.WithDeadline(c.ctx, c.start.Add(c.to.holdFor(hold)))
+	patience := hold
+	if c.to.forRole.Load() {
+		patience = roleHold
+	}
+	ctx, cancel := context.WithDeadline(c.ctx, c.start.Add(c.to.holdFor(patience)))
 	defer cancel()
 	for {
 		if c.target == nil {
@@ -133,8 +145,8 @@ func (c *caller) connect(client netip.Addr, tried tries) net.Conn {
 				return nil
 			}
 		}
-		c.start = time.Now()
-		server, err := c.to.reach(onBehalfOf(ctx, client, c.target), c.target)
+		c.start, c.tenure = time.Now(), c.to.tenureOf(c.target)
+		server, err := c.reach(onBehalfOf(ctx, client, c.target))
 		c.to.count(c.target, c.start, err != nil && ctx.Err() == nil, false)
 		if err == nil {
 			c.visit.answered()
@@ -143,6 +155,20 @@ func (c *caller) connect(client netip.Addr, tried tries) net.Conn {
 		tried[c.target.TaskId] = false
 		c.release()
 	}
+}
+
+// reach connects to the reserved target, and gives up when that loses its role.
+func (c *caller) reach(ctx context.Context) (net.Conn, error) {
+	if c.tenure == nil {
+		return c.to.reach(ctx, c.target)
+	}
+	if err := c.tenure.Err(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.tenure, cancel)()
+	return c.to.reach(ctx, c.target)
 }
 
 // onBehalfOf returns the context for connecting a client to a target.

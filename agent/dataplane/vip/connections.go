@@ -25,6 +25,12 @@ type Connection struct {
 	id [48]byte
 }
 
+// Virtual returns the address that the client has connected to.
+func (c Connection) Virtual() string {
+	_, to := c.addresses()
+	return to.String()
+}
+
 // waiting has a bit for each state in which a socket waits for its peer. In the others, the peer has ended its stream.
 const waiting = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_SYN_SENT |
 	1<<unix.BPF_TCP_FIN_WAIT1 | 1<<unix.BPF_TCP_FIN_WAIT2

@@ -9,8 +9,8 @@ import (
 	"orch/engine/state"
 )
 
-// awaitAgents notes the nodes that are too old for the service's routes or aliases, which all nodes serve wherever its
-// tasks run. The service waits while no node can serve its routes.
+// awaitAgents notes the nodes that are too old for the service's routes, aliases or roles, which all nodes serve
+// wherever its tasks run. The service waits while no node can serve its routes.
 func (s *summary) awaitAgents() {
 	if routes := s.svc.Spec.Routes; len(routes) > 0 {
 		isEdge := func(n *api.Node) bool { return isUp(n) && api.ServesRoutes(n.Labels) }
@@ -24,6 +24,9 @@ func (s *summary) awaitAgents() {
 	}
 	if aliases := s.svc.Spec.Aliases; len(aliases) > 0 && s.outdated == "" {
 		s.outdated = s.tooOld("aliases", state.TrafficNeed(&api.EndpointService{Aliases: aliases}), isUp)
+	}
+	if roles := s.svc.Roles; len(roles) > 0 && s.outdated == "" {
+		s.outdated = s.tooOld("roles", state.TrafficNeed(&api.EndpointService{Roles: roles}), isUp)
 	}
 }
 

@@ -1,0 +1,62 @@
+package worker
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"orch/engine/api"
+)
+
+// checkRoles runs the checks of the task's roles for as long as it runs, until ctx ends. It doesn't depend on the
+// actor's calls to the runtime, so roles keep changing while that is down or hangs.
+func (a *actor) checkRoles(ctx context.Context) {
+	for len(a.t.Spec.Roles) > 0 && ctx.Err() == nil {
+		checked := a.checkable()
+		during, cancel := context.WithCancel(ctx)
+		var checks sync.WaitGroup
+		if checked != nil {
+			for _, r := range a.t.Spec.Roles {
+				check, report := sinceStart(r.Check, checked.StartedAt.AsTime()), func(h Health) { a.role(r.Name, h) }
+				checks.Go(func() { a.check(during, check, checked.Address, a.checkCommand(during), report) })
+			}
+		}
+		for now := checked; ctx.Err() == nil && (now == nil) == (checked == nil) &&
+			now.GetAddress() == checked.GetAddress(); now = a.checkable() {
+			select {
+			case <-ctx.Done():
+			case <-a.announced.C():
+			}
+		}
+		cancel()
+		checks.Wait()
+	}
+}
+
+// checkable returns the task's status if it may have roles, or nil. The engine's status won't do: after a reboot,
+// its address may be that of another task.
+func (a *actor) checkable() *api.TaskStatus {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.reported || !mayHaveRoles(a.status) {
+		return nil
+	}
+	return a.status
+}
+
+func mayHaveRoles(s *api.TaskStatus) bool {
+	return hasStarted(s) && s.State <= api.TaskState_TASK_STATE_RUNNING
+}
+
+// role applies the result of a role's check. A task that had the role when this agent started keeps it until the check
+// has failed as often as it allows, so that a restart leaves no gap.
+func (a *actor) role(name string, h Health) {
+	a.update(func(s *api.TaskStatus) {
+		switch at, has := slices.BinarySearch(s.Roles, name); {
+		case h.Healthy && !has:
+			s.Roles = slices.Insert(s.Roles, at, name)
+		case h.GivenUp && has:
+			s.Roles = slices.Delete(s.Roles, at, at+1)
+		}
+	})
+}
