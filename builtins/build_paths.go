@@ -81,6 +81,10 @@ func (c *call) locate(b *api.BuildSpec, from string) {
 		c.errorf("", "a package can't build from outside its own folder: %s", instead)
 		return
 	}
+	if spec.IsLibrary(from) { // its files are in the program that builds
+		b.Context = spec.LibraryPrefix + context
+		return
+	}
 	if c.run.CheckPackage != nil {
 		if err := c.run.CheckPackage(pkg); err != nil {
 			c.errorf("context", "cannot build from package %q: %v", pkg, err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path"
 	"regexp"
@@ -120,7 +121,10 @@ func checkBuildSecrets(secrets []*api.BuildSecret) error {
 // checkBuildPaths checks the form of a build's paths, and that a package's build stays in its folder. Only the machine
 // that builds can see links.
 func checkBuildPaths(b *api.BuildSpec) error {
-	folders := []string{b.Context}
+	folders := []string{strings.TrimPrefix(b.Context, LibraryPrefix)}
+	if IsLibrary(b.Context) && (!fs.ValidPath(folders[0]) || b.Dockerfile != "" || len(b.Contexts) > 0) {
+		return errors.New("a build of the library can only use one of its folders, with the Dockerfile in that")
+	}
 	for _, name := range slices.Sorted(maps.Keys(b.Contexts)) {
 		switch value, isImage := strings.CutPrefix(b.Contexts[name], ImageContext); {
 		case !imageWord.MatchString(name):

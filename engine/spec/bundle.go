@@ -7,8 +7,12 @@ import (
 	"orch/engine/api"
 )
 
-// IsLibrary reports whether a file of a bundle, or a function given as FILE:FUNCTION, belongs to orch's library.
-func IsLibrary(id string) bool { return strings.HasPrefix(id, "@orch//") }
+// LibraryPrefix starts the paths in orch's library.
+const LibraryPrefix = "@orch//"
+
+// IsLibrary reports whether a file of a bundle, the context of a build, or a function given as FILE:FUNCTION belongs to
+// orch's library.
+func IsLibrary(id string) bool { return strings.HasPrefix(id, LibraryPrefix) }
 
 // PlaybookHash identifies the files of a bundle that its author controls. Unlike the bundle's own hash, it leaves out
 // the library, so it is the same whichever version of orch has bundled the playbook. b may be nil.

@@ -173,3 +173,21 @@ func TestOwnNamesHideBuild(t *testing.T) {
 		}
 	}
 }
+
+// An engine gets the library's scripts from the bundle, and needs none of the files that are built.
+func TestTheLibraryCarriesFiles(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, map[string]string{"orch.mod.star": "", "deploy/x.star": `load("@orch//postgres.star", "postgres")
+stack("s", services = postgres("db", 17, instances = 3).services)`})
+	r, err := Eval(t.Context(), Options{Path: filepath.Join(dir, "deploy", "x.star")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := r.Spec.Services[0].Task.Build; got.Context != "@orch//postgres/image" || got.Within != "" {
+		t.Errorf("the build is %v", got)
+	}
+	again, err := Eval(t.Context(), Options{Bundle: r.Bundle})
+	if err != nil || !proto.Equal(again.Spec, r.Spec) {
+		t.Errorf("the bundle gives another stack: %v", err)
+	}
+}

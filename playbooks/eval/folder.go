@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"orch/playbooks"
 )
 
 // mostFiles is how many files config(dir = ...) takes from a folder.
@@ -72,7 +74,9 @@ func (b bundleSource) list(id string) (files []string, err error) {
 
 func (d *diskSource) list(id string) (files []string, err error) {
 	pkg, dir := splitID(id)
-	if pkg != "" {
+	if pkg == "orch" {
+		return slices.Sorted(maps.Keys(playbooks.LibraryFolder(dir))), nil
+	} else if pkg != "" {
 		dir = path.Join("vendor", pkg, dir)
 	}
 	under := filepath.Join(d.root.Name(), filepath.FromSlash(dir)) + string(filepath.Separator)

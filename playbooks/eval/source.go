@@ -137,7 +137,9 @@ func readLibrary(file string) ([]byte, error) {
 		var names []string
 		list, _ := playbooks.Library.ReadDir("lib")
 		for _, e := range list {
-			names = append(names, e.Name())
+			if !e.IsDir() {
+				names = append(names, e.Name())
+			}
 		}
 		return nil, fmt.Errorf("the library has only %s", strings.Join(names, ", "))
 	}

@@ -82,12 +82,14 @@ func PathOf(root, id string) string {
 // folder with an orch.mod.star, or else the module's folder.
 func RootOf(module string) string { return rootOf(module) }
 
-// LibraryFiles returns the files of the library that comes with orch, by id.
+// LibraryFiles returns the modules of the library that comes with orch, by id.
 func LibraryFiles() map[string][]byte {
 	all := map[string][]byte{}
 	files, _ := playbooks.Library.ReadDir("lib") // it is embedded, so reading it can't fail
 	for _, f := range files {
-		all["@orch//"+f.Name()], _ = playbooks.Library.ReadFile("lib/" + f.Name())
+		if !f.IsDir() {
+			all["@orch//"+f.Name()], _ = playbooks.Library.ReadFile("lib/" + f.Name())
+		}
 	}
 	return all
 }

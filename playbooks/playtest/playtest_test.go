@@ -22,7 +22,7 @@ func TestLibrary(t *testing.T) {
 		}
 		passed[r.Test] = true
 	})
-	if err != nil || len(passed) != 97 {
+	if err != nil || len(passed) != 104 {
 		t.Errorf("%d tests, %v", len(passed), err)
 	}
 	for _, s := range []string{
@@ -35,7 +35,7 @@ func TestLibrary(t *testing.T) {
 		}
 	}
 	files := cover.Files()
-	for _, name := range []string{"rollout", "traffic", "database", "scaling"} {
+	for _, name := range []string{"rollout", "traffic", "database", "postgres", "scaling"} {
 		if !slices.ContainsFunc(files, func(f eval.CoveredFile) bool { return f.File == "@orch//"+name+".star" }) {
 			t.Errorf("%s isn't covered: %v", name, files)
 		}

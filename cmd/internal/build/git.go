@@ -50,7 +50,7 @@ func Commits(ctx context.Context, log io.Writer, path string, bundle *api.Bundle
 	}
 	services := map[string]*api.Source{}
 	for _, b := range spec.Builds(stack) {
-		if b.Spec.Context == "" {
+		if b.Spec.Context == "" || spec.IsLibrary(b.Spec.Context) {
 			own.markDirtyIf(func(string) bool { return len(b.Spec.Command) > 0 }) // a command may read any file
 			continue
 		}

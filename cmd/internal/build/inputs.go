@@ -37,6 +37,11 @@ func locate(dir string, b *api.BuildSpec) (*inputs, error) {
 	}
 	in := &inputs{spec: b, dir: dir, images: map[string]string{}}
 	context := resolve(dir, b.Context)
+	if spec.IsLibrary(b.Context) {
+		if context, err = unpackLibrary(b.Context); err != nil {
+			return nil, err
+		}
+	}
 	if in.context, err = realFolder(context); err != nil {
 		return nil, err
 	}

@@ -21,6 +21,8 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/playbooks"
 	"orch/playbooks/eval"
 )
 
@@ -164,7 +166,10 @@ func (s *session) submitted() string {
 
 // bundleOf returns a playbook with the whole library. Only the leader evaluates it, which has a sandbox for that.
 func bundleOf(text string) *api.Bundle {
-	b, all := &api.Bundle{Root: "playbook.star"}, eval.LibraryFiles()
+	b, all := &api.Bundle{Root: "playbook.star"}, map[string][]byte{}
+	for file, content := range playbooks.LibraryFolder(".") {
+		all[spec.LibraryPrefix+file] = content
+	}
 	all[b.Root] = []byte(text)
 	for _, path := range slices.Sorted(maps.Keys(all)) {
 		b.Files = append(b.Files, &api.BundleFile{Path: path, Content: all[path]})

@@ -1,0 +1,275 @@
+"""PostgreSQL with verified backups: one server, or three that survive the loss of a host.
+
+    load("@orch//postgres.star", "postgres")
+    db = postgres("db", version = 17, instances = 3, backup = backup("offsite", every = "1h"))
+    web = service("web", image = "shop:2", env = {"DATABASE_URL": db.url}, depends_on = [db.ready])
+    stack("shop", services = db.services + [web])
+"""
+
+load("@orch//database.star", "postgres_check", "postgres_dump")
+
+# A parameter of postgres() hides this builtin.
+_backup = backup
+
+_SCRIPTS = "/opt/orch"
+_MEMBER_PORT = 8009  # as in postgres/scripts/cluster.py
+
+# The library or Patroni sets these, or the guarantees depend on them.
+_RESERVED = [
+    "cluster_name",
+    "config_file",
+    "data_directory",
+    "hba_file",
+    "listen_addresses",
+    "port",
+    "unix_socket_directories",
+]
+_RESERVED_FOR_THREE = [
+    "fsync",
+    "hot_standby",
+    "primary_conninfo",
+    "primary_slot_name",
+    "synchronous_standby_names",
+    "wal_log_hints",
+]
+
+# Patroni would replace a lower value with its default.
+_MINIMUMS = {
+    "max_connections": 25,
+    "max_locks_per_transaction": 32,
+    "max_prepared_transactions": 0,
+    "max_replication_slots": 4,
+    "max_wal_senders": 3,
+    "max_worker_processes": 2,
+}
+
+_LETTERS = "abcdefghijklmnopqrstuvwxyz0123456789_"
+
+def postgres(
+        name,
+        version,
+        instances = 1,
+        backup = None,
+        database = None,
+        user = "postgres",
+        settings = {},
+        resources = None,
+        constraints = [],
+        networks = [],
+        publish = None,
+        password = None,
+        image = None):
+    """Returns a PostgreSQL database: one server, or three with automatic failover.
+
+    The result has these attributes:
+      .services  the services to pass to stack()
+      .url       the URL of the primary, with the user, the password and the database
+      .ready     a dependency for depends_on: the database has a primary
+      .host, .port, .user, .database  the parts of the URL
+      .password  the password, as a secret
+      .image     the image of the servers, which has psql
+      .service   the service of the servers
+
+    The data is in the volume NAME-data-1, and with three instances also in NAME-data-2 and
+    NAME-data-3. Those need three nodes, and Docker on the machine that deploys.
+
+    Args:
+      name: the name of the service.
+      version: the major version of PostgreSQL, 14 or newer. To change it, restore a backup.
+      instances: 1, or 3 for a primary and two standbys, which Patroni and etcd manage.
+      backup: backup(), or None for no backups. They are dumps. Unless it has a job in verify,
+        a verification checks that the dump loads and has the database.
+      database: the database that is created at the first start. None means the user's name.
+      user: the superuser that is created at the first start.
+      settings: PostgreSQL's settings, such as {"max_connections": 200, "work_mem": "16MB"}.
+      resources: resources() for each server.
+      constraints: conditions for the nodes that run the servers and etcd.
+      networks: the networks on which clients reach it. The default is the stack's.
+      publish: a port on which every node forwards to the primary.
+      password: the user's password, as a secret(). None generates NAME-password.
+      image: an image that is based on the official one, such as "postgres:17.6" or
+        "pgvector/pgvector:pg17-trixie". None means "postgres:VERSION".
+    """
+    database = user if database == None else database
+    _check_arguments(name, version, instances, backup, database, user, password, image)
+    settings = _settings(settings, instances)
+    password = password or secret(name + "-password", generate = 32)
+    image = image or "postgres:%d" % version
+    if instances == 3:
+        # Any change to this folder replaces the tasks of every database, so the scripts aren't in it.
+        image = build("postgres/image", args = {"BASE": image})
+
+    folder = "/var/lib/postgresql" if version >= 18 else "/var/lib/postgresql/data"
+    host = name if instances == 1 else "primary." + name
+    backup = backup and _dumps(backup, name, image, database, None if instances == 1 else host)
+    data = volume(name + "-data-" + ("1" if instances == 1 else task.slot), backup = backup, replica = instances == 3)
+    common = dict(
+        image = image,
+        user = "postgres",
+        constraints = constraints,
+        # Tasks keep running when a newer library changes a script, and use it from their next start.
+        configs = [config(name + "-scripts", dir = "postgres/scripts", path = _SCRIPTS, on_change = "file")],
+        stop_signal = "SIGINT",
+        drain = "0s",  # a pool never closes its connections, so waiting would only prolong the outage
+    )
+    server = common | dict(
+        env = {
+            "PGDATA": folder + "/pgdata",  # the same place in the volume for all versions and for both layouts
+            "PGDATABASE": database,
+            "PGUSER": user,
+            "POSTGRES_DB": database,
+            "POSTGRES_PASSWORD_FILE": password.path,
+            "POSTGRES_USER": user,
+        },
+        secrets = [password],
+        mounts = [mount(data, folder)],
+        networks = networks,
+        resources = resources,
+        shm_size = "256Mi",  # parallel queries outgrow Docker's 64 MiB
+        stop_grace = "1m",
+    )
+    if instances == 1:
+        services = _single(name, server, settings, publish)
+    else:
+        services = _three(name, common, server, settings, publish)
+    return struct(
+        services = services,
+        service = services[0],
+        url = "postgres://%s:%s@%s:5432/%s" % (_escape(user), password.url_value, host, _escape(database)),
+        ready = ready(services[0]) if instances == 1 else ready(services[0], role = "primary"),
+        host = host,
+        port = 5432,
+        user = user,
+        database = database,
+        password = password,
+        image = image,
+    )
+
+def _single(name, server, settings, publish):
+    return [service(
+        name,
+        entrypoint = ["sh", _SCRIPTS + "/single.sh"] + [w for k, v in settings.items() for w in ("-c", k + "=" + v)],
+        ports = [port(5432, publish = publish)],
+        health = health.cmd(["pg_isready", "-h", "127.0.0.1"], interval = "5s", start_period = "5m"),
+        at_most_one = True,
+        **server
+    )]
+
+def _three(name, common, server, settings, publish):
+    private = network(name + "-etcd", internal = True)
+
+    # A standby can't be promoted while it looks up its former primary, so that must not take long.
+    env = {"ORCH_PG_SERVICE": name, "ORCH_PG_SLOT": task.slot, "RES_OPTIONS": "timeout:1"}
+    trio = dict(replicas = 3, max_per_node = 1, update = rollout(min_available = 2, monitor = "5s"))
+    etcd = service(
+        name + "-etcd",
+        entrypoint = ["python3", "-B", _SCRIPTS + "/start_etcd.py"],
+        env = env,
+        networks = [private],
+        mounts = [mount(volume(name + "-etcd-" + task.slot, replica = True), "/var/lib/etcd")],
+        health = health.http("/health", port = 2379, interval = "2s", start_period = "2m"),
+        **(common | trio)
+    )
+    internal = secret(
+        name + "-replication",
+        generate = 32,
+        rotate = "the members of the database log in to each other with it, so all must get a new one at once: " +
+                 "remove the stack, which keeps its volumes, remove this secret, and deploy again",
+    )
+    own = dict(
+        env = server["env"] | env | {
+            "ORCH_PG_ETCD": etcd.host,
+            "ORCH_PG_PASSWORD_FILE": internal.path,
+            "ORCH_PG_SETTINGS": json.encode(settings),
+            "PATRONICTL_CONFIG_FILE": "/tmp/patroni.yml",
+        },
+        secrets = server["secrets"] + [internal],
+        networks = (server["networks"] or [network("default")]) + [private],
+    )
+    is_primary = health.http("/primary", port = _MEMBER_PORT, interval = "1s", retries = 2)
+    members = service(
+        name,
+        entrypoint = ["python3", "-B", _SCRIPTS + "/member.py"],
+        init = True,
+        depends_on = [started(etcd)],  # so the two are never updated at once, and etcd stops last
+        ports = [port(5432, publish = publish, role = "primary") if publish else 5432],
+        health = health.http("/ready", port = _MEMBER_PORT, interval = "1s", retries = 2, start_period = "5m"),
+        liveness = health.http("/alive", port = _MEMBER_PORT, interval = "5s", start_period = "1m"),
+        roles = {"primary": role(is_primary, single = True)},
+        **(server | trio | own)
+    )
+    return [members, etcd]
+
+def _dumps(given, name, image, database, host):
+    """Returns a backup that takes dumps. With a host, they come from there, as the task may be a stale standby."""
+    dumps = postgres_dump()
+    return _backup(
+        given.target,
+        every = given.every,
+        keep = given.keep,
+        consistency = dump(postgres_dump(host = host).command, restore = dumps.restore),
+        before = given.before,
+        after = given.after,
+        timeout = given.timeout,
+        verify = given.verify or postgres_check(image, "SELECT true", database = database, name = name + "-check"),
+        verify_every = given.verify_every,
+    )
+
+def _check_arguments(name, version, instances, backup, database, user, password, image):
+    if type(name) != "string":
+        fail("postgres: name must be a string, not %r" % (name,))
+    if type(version) != "int" or version < 14:
+        fail("postgres: version must be a major version from 14 on, such as 17, not %r; " % (version,) +
+             'for an exact release, add image = "postgres:17.6"')
+    if type(instances) != "int" or instances not in (1, 3):
+        fail("postgres: instances must be 1 or 3, not %r" % (instances,))
+    if backup != None and type(backup) != "backup":
+        fail('postgres: backup must be a value such as backup("offsite"), not %r' % (backup,))
+    if backup and (backup.consistency != "pause" or backup.service or backup.max_pause != "30s"):
+        fail("postgres: its backups are always dumps, so leave out consistency, max_pause and service")
+    if password != None and type(password) != "secret":
+        fail('postgres: password must be a secret, such as secret("db-password", from_env = "DB_PASSWORD")')
+    if image != None and instances == 3 and type(image) != "string":
+        fail("postgres: with 3 instances, image must be the name of an image, because another one is built on it")
+    for what, text in [("user", user), ("database", database)]:
+        if type(text) != "string" or not text or len(text) > 63:
+            fail("postgres: %s must be a name of 1 to 63 bytes, not %r" % (what, text))
+
+        # initdb refuses most of these, and psql would take the others for options.
+        if text[0] == "-" or min(text.elem_ords()) < 32 or any([c in text for c in "\"'$=\\".elems()]):
+            fail("postgres: %s %r can't start with - or contain quotes, $, =, \\ or control characters" % (what, text))
+    if user == "orch_patroni" or user.startswith("pg_") or database in ("template0", "template1"):
+        fail("postgres: user %r with database %r has a reserved name: choose another one" % (user, database))
+
+def _settings(given, instances):
+    """Returns the settings as PostgreSQL reads them, sorted so that their order restarts nothing."""
+    if type(given) != "dict":
+        fail('postgres: settings must be a dict, such as {"max_connections": 200}')
+    settings = {}
+    for key, value in given.items():
+        if type(key) != "string" or not key or key.lower().strip(_LETTERS + "."):
+            fail("postgres: %r is not the name of a setting" % (key,))
+        key = key.lower()
+        if value == None:
+            continue
+        if key in _RESERVED or instances == 3 and key in _RESERVED_FOR_THREE:
+            fail("postgres: the library manages the setting %s: leave it out" % key)
+        if type(value) not in ("string", "int", "float", "bool") or "\n" in str(value):
+            fail("postgres: the setting %s must be a number, a bool or one line of text, not %r" % (key, value))
+        text = ("on" if value else "off") if type(value) == "bool" else str(value)
+        if instances == 3:
+            _check_replicated(key, text)
+        settings[key] = text
+    return dict(sorted(settings.items()))
+
+def _check_replicated(key, text):
+    allowed = {"synchronous_commit": ["on", "remote_apply"], "wal_level": ["replica", "logical"]}.get(key)
+    if allowed and text not in allowed:
+        fail("postgres: with 3 instances, the setting %s must be %s" % (key, " or ".join(allowed)))
+    if key in _MINIMUMS and not (text.isdigit() and int(text) >= _MINIMUMS[key]):
+        fail("postgres: with 3 instances, the setting %s must be a number from %d on" % (key, _MINIMUMS[key]))
+
+def _escape(text):
+    """Returns text percent-encoded for a URL."""
+    plain = list((_LETTERS + _LETTERS.upper() + "-.").elem_ords())
+    return "".join([chr(b) if b in plain else "%" + ("0%X" % b)[-2:] for b in text.elem_ords()])

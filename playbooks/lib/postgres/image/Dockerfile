@@ -1,0 +1,12 @@
+ARG BASE
+FROM $BASE
+RUN if ! command -v patroni || ! command -v etcd || ! python3 -c 'import etcd, psycopg2'; then \
+        command -v apt-get || { echo 'postgres() needs an image that is based on Debian' >&2; exit 1; }; \
+        apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
+            patroni python3-etcd python3-psycopg2 etcd-server && rm -rf /var/lib/apt/lists/*; \
+    fi
+# With older versions, a partition that heals can lose commits: https://github.com/patroni/patroni/issues/2689
+RUN python3 -c 'import sys; from patroni.version import __version__ as v; \
+sys.exit(0 if [int(n) for n in v.split(".")[:3]] >= [4, 0, 7] else \
+"Patroni " + v + " can lose commits, and postgres() needs 4.0.7 or newer: use an image that is based on Debian 13")'
+RUN install -d -o postgres -g postgres -m 700 /var/lib/etcd

@@ -1,0 +1,59 @@
+"""Decides which data the three members run on, so that they never form a database from a mix, or from nothing.
+
+A generation is one line of history. Its id is Patroni's scope, and is stored in each member's volume. etcd has a record
+of the current one: {"id", "origin", "version"}. Data without an id was put there on purpose, as a loaded dump or by a
+single instance, and starts a new generation, whose origin is that slot. The other members follow the record.
+
+A member's state has these keys:
+  generation  the id in its volume, or None
+  has_data    whether it has a data directory
+  is_blank    whether it has never had any data
+  timeline    the newest timeline that it knows
+  led         the newest timeline on which it was the primary, or 0
+"""
+
+RUN, CREATE, FOUND, FOLLOW, RETURN, WAIT = "run", "create", "found", "follow", "return", "wait"
+
+_CHOOSE = ("Restore a backup with `orch volume restore`, or choose the member whose data the others will copy: "
+           "`orch exec STACK/SERVICE.SLOT sh /opt/orch/choose.sh`.")
+
+
+def decide(slot, own, record, peers, is_known):
+    """Returns what a member does next, and why.
+
+    record is None if etcd has none. Only then are peers needed: the states of the other two, with None for one that
+    doesn't respond. is_known says whether etcd has Patroni's keys for the member's own generation.
+    """
+    if own["has_data"] and not own["generation"]:
+        return FOUND, "This volume has new data, which the other members will copy."
+    if record is None:
+        return _without_record(slot, own, peers)
+    if own["generation"] == record["id"]:
+        return RUN, ""
+    if record["origin"] != slot or not own["has_data"]:
+        return FOLLOW, f"Switching to the data that came from member {record['origin']}."
+    # The origin had the current generation, so its volume was exchanged, as by `orch volume undelete`.
+    if is_known:
+        return RETURN, "This volume has earlier data again, so all members return to theirs."
+    return WAIT, "This volume has earlier data again, but it is unknown whether that has all commits. " + _CHOOSE
+
+
+def _without_record(slot, own, peers):
+    if None in peers:
+        return WAIT, "etcd knows no database. Waiting for both other members to say which data they have."
+    everyone = [own] + peers
+    if all(m["is_blank"] for m in everyone):
+        return (CREATE, "Creating a new database.") if slot == 1 else (WAIT, "Waiting for a new database.")
+    holders = [m for m in everyone if m["has_data"]]
+    if any(not m["generation"] for m in holders):
+        return WAIT, "Waiting for the member that has new data."
+
+    # etcd was lost. The primary of the newest timeline has every commit. One that was acknowledged is on two members,
+    # so any two know that timeline.
+    newest = max((m["timeline"] for m in holders), default=0)
+    last = [m for m in holders if m["led"] == newest]
+    if len(holders) < 2 or len({m["generation"] for m in holders}) > 1 or len(last) != 1:
+        return WAIT, "etcd has lost its data, and it is unknown which member has all commits. " + _CHOOSE
+    if last[0] is own:
+        return FOUND, "etcd has lost its data. This member was the last primary, so the others will copy it."
+    return WAIT, "etcd has lost its data. Waiting for the last primary."

@@ -1,0 +1,161 @@
+"""Runs one of three members: chooses its data, runs Patroni on it, and answers orch's checks. Patroni elects."""
+
+import contextlib
+import json
+import os
+import secrets
+import signal
+import subprocess
+import sys
+import threading
+
+import generation
+import server
+import volume
+from cluster import MEMBER_PORT, PEERS, SLOT, SLOTS, Etcd, Unavailable, is_etcd_empty, member_state, say, serve
+from watch import Watch, call_patroni
+
+RECORD = "/orch/generation"
+STOP_SECONDS = 50  # less than stop_grace
+
+
+class Member:
+    def __init__(self):
+        self.etcd = Etcd([SLOT] + PEERS)
+        self.stopping = threading.Event()
+        self.patroni = self.watch = self.scope = None  # all are set while Patroni runs
+        self.waiting = "Waiting for etcd."
+
+    def respond(self, path):
+        watch = self.watch
+        problem = watch.problem() if watch else self.waiting
+        if path == "/ready":
+            return not problem, problem
+        if path == "/alive":
+            return not (watch and watch.hung), None
+        is_primary = bool(watch and watch.is_primary)
+        if path == "/primary":  # Patroni also knows whether it still has the lock
+            with contextlib.suppress(Unavailable):
+                return is_primary and call_patroni("/primary") == 200, None
+            return False, None
+        own = {"running": bool(watch), "ready": not problem, "primary": is_primary, "settings": server.SETTINGS}
+        return path == "/state", volume.state() | own
+
+    def run(self):
+        while not self.stopping.is_set():
+            if self.patroni and (self.watch.hung or self.patroni.poll() is not None):
+                reason = f"{self.watch.hung} hangs." if self.watch.hung else "Patroni has exited."
+                self.kill()
+                sys.exit(reason)
+            try:
+                self.step()
+            except Unavailable as error:
+                if self.patroni and all(map(is_etcd_empty, SLOTS)):
+                    self.stop()
+                self.waiting = f"Waiting, because {error}."
+            if self.watch:
+                say(self.watch.problem() or f"Ready as {'the primary' if self.watch.is_primary else 'a standby'}.")
+            else:
+                say(self.waiting)
+            self.stopping.wait(1 if self.patroni else 0.3)
+        self.stop()
+
+    def step(self):
+        text, own = self.etcd.get(RECORD), volume.state()
+        record = text and json.loads(text)
+        if self.patroni:
+            if record and record["id"] == own["generation"] == self.scope:
+                return
+            self.stop()
+            own = volume.state()
+        peers = [] if record else [member_state(slot) for slot in PEERS]
+        is_known = bool(self.etcd.get(f"/service/{own['generation']}/sync"))
+        action, why = generation.decide(SLOT, own, record, peers, is_known)
+        self.waiting = why or self.waiting
+        say(self.waiting)
+        if action == generation.CREATE:
+            server.create()
+        elif action == generation.FOUND:
+            with contextlib.suppress(FileNotFoundError):
+                os.remove(volume.ROOT + "/generation")
+            server.adopt()
+            if self.publish(text, new := secrets.token_hex(6)):
+                volume.write("generation", new)
+        elif action == generation.RETURN:
+            server.check_version(volume.version())
+            self.publish(text, own["generation"])
+        elif action == generation.FOLLOW:
+            volume.follow(record["id"])
+        elif action == generation.RUN:
+            self.start(record)
+
+    def publish(self, old, new_id):
+        return self.etcd.swap(RECORD, old, json.dumps({"id": new_id, "origin": SLOT, "version": volume.version()}))
+
+    def start(self, record):
+        server.check_version(record["version"])
+        volume.prepare()
+        keys = f"/service/{record['id']}/"
+        if not volume.has_data() and self.etcd.get(keys + "leader") in (None, server.NAME):
+            # If the lock has this member's name, it belongs to a predecessor, and Patroni would release it too early.
+            self.waiting = ("This member has no data, and waits for a primary to copy. If no member has any, restore "
+                            "a backup with `orch volume restore`.")
+            return
+        # The member that starts last has the current version of the playbook, after an update or a rollback.
+        old = self.etcd.get(keys + "config")
+        config = json.loads(old or "{}")
+        if config | server.shared_config() != config:
+            if not self.etcd.swap(keys + "config", old, json.dumps(config | server.shared_config())):
+                return
+        self.scope, self.watch = record["id"], Watch()
+        self.patroni = server.start_patroni(self.scope)
+
+    def stop(self):
+        """Stops Patroni, which stops PostgreSQL and then hands over."""
+        if not self.patroni:
+            return
+        self.watch.stopped.set()
+        self.patroni.terminate()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.patroni.wait(STOP_SECONDS)
+        self.kill()
+
+    def kill(self):
+        """Kills what is left. Nothing can commit here after that, so the others needn't wait for the lock to expire."""
+        was_clean = self.patroni.poll() == 0
+        self.watch.stopped.set()
+        self.patroni.kill()
+        self.patroni.wait()
+        server.kill()
+        if not was_clean:
+            with contextlib.suppress(Unavailable):
+                self.etcd.swap(f"/service/{self.scope}/leader", server.NAME, None)
+        self.patroni = self.watch = self.scope = None
+
+
+def load():
+    """Runs a plain server, into which orch loads a dump."""
+    serve(MEMBER_PORT, lambda _: (subprocess.run(["pg_isready", "-q", "-h", "127.0.0.1"]).returncode == 0, None))
+    postgres = subprocess.Popen(["sh", os.path.dirname(__file__) + "/single.sh", *server.OPTIONS])
+    signal.signal(signal.SIGINT, lambda *_: postgres.send_signal(signal.SIGINT))
+    sys.exit(postgres.wait())
+
+
+def main():
+    if os.environ["ORCH_PG_ETCD"] == "127.0.0.1":  # in a loader, every service has this address
+        load()
+    if SLOT not in SLOTS:
+        sys.exit("The database has exactly three members: scale the service back to 3.")
+    server.check_settings()
+    if volume.has_data() and not volume.read("generation"):
+        server.check_version(volume.version())
+    volume.write("member", SLOT)
+    member = Member()
+    signal.signal(signal.SIGINT, lambda *_: member.stopping.set())
+    signal.signal(signal.SIGTERM, lambda *_: member.stopping.set())
+    serve(MEMBER_PORT, member.respond)
+    member.run()
+
+
+if __name__ == "__main__":
+    main()

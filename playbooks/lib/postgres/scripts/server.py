@@ -1,0 +1,164 @@
+"""The configuration of PostgreSQL and Patroni, and what is done to the data while neither runs."""
+
+import contextlib
+import glob
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+
+import volume
+from cluster import ETCD_PORT, PATRONI_PORT, SLOT, SLOTS, etcd_host, member_host
+
+ADMIN = "orch_patroni"  # the role for Patroni, replication and checks, so that the user's password can change
+NAME = f"member{SLOT}"
+SOCKETS = "/var/run/postgresql"
+USER, DATABASE = os.environ["POSTGRES_USER"], os.environ["POSTGRES_DB"]
+SETTINGS = json.loads(os.environ["ORCH_PG_SETTINGS"])
+OPTIONS = [word for name, value in SETTINGS.items() for word in ("-c", f"{name}={value}")]
+
+# Patroni only takes these from etcd. A standby can't have less of a limit than its primary, by pg_controldata's names.
+LIMITS = {
+    "max_connections": "max_connections", "max_locks_per_transaction": "max_locks_per_xact",
+    "max_prepared_transactions": "max_prepared_xacts", "max_wal_senders": "max_wal_senders",
+    "max_worker_processes": "max_worker_processes",
+}
+USUAL = dict(zip(LIMITS, (100, 64, 0, 10, 8)))  # Patroni's defaults
+SHARED = [*LIMITS, "max_replication_slots", "track_commit_timestamp", "wal_keep_size", "wal_level"]
+DEFAULTS = {
+    "max_slot_wal_keep_size": "2GB",  # a member that is away must not fill the primary's disk
+    "wal_receiver_timeout": "10s",
+    "wal_retrieve_retry_interval": "500ms",
+    "wal_sender_timeout": "5s",  # commits wait this long for a synchronous standby that is gone
+}
+
+
+def secret(variable):
+    with open(os.environ[variable]) as file:
+        return file.read().rstrip("\n")
+
+
+def shared_config():
+    """Returns Patroni's dynamic configuration."""
+    return {
+        "ttl": 20, "loop_wait": 1, "retry_timeout": 5,
+        "synchronous_mode": True, "synchronous_mode_strict": True, "failsafe_mode": True,
+        "postgresql": {"use_pg_rewind": True, "parameters": {k: v for k, v in SETTINGS.items() if k in SHARED}},
+    }
+
+
+def start_patroni(generation):
+    """Starts Patroni. It has no section bootstrap, so it never creates a database."""
+    login = {"username": ADMIN, "password": secret("ORCH_PG_PASSWORD_FILE")}
+    own = {k: v for k, v in SETTINGS.items() if k not in SHARED}
+    config = {
+        "scope": generation,
+        "name": NAME,
+        "log": {"level": "WARNING"},  # INFO has a line for each second
+        "restapi": {
+            "listen": f"0.0.0.0:{PATRONI_PORT}", "connect_address": f"{member_host(SLOT)}:{PATRONI_PORT}",
+            "authentication": login,
+        },
+        "etcd3": {"hosts": [f"{etcd_host(slot)}:{ETCD_PORT}" for slot in SLOTS]},
+        "postgresql": {
+            "listen": "0.0.0.0:5432", "connect_address": f"{member_host(SLOT)}:5432",
+            "data_dir": volume.DATA, "bin_dir": os.path.dirname(shutil.which("postgres")), "pgpass": "/tmp/pgpass",
+            "use_unix_socket": True, "use_unix_socket_repl": True,
+            "parameters": DEFAULTS | own | {"unix_socket_directories": SOCKETS},
+            "basebackup": [{"checkpoint": "fast"}],
+            "remove_data_directory_on_rewind_failure": True,
+            "pg_hba": ["local all all trust", "local replication all trust",
+                       f"host replication {ADMIN} all scram-sha-256", "host all all all scram-sha-256"],
+            "authentication": {"superuser": login, "replication": login},
+        },
+        "watchdog": {"mode": "off"},
+    }
+    path = os.environ["PATRONICTL_CONFIG_FILE"]
+    with open(path, "w", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+        json.dump(config, file, ensure_ascii=False)  # JSON is YAML
+    env = {k: v for k, v in os.environ.items() if k not in ("PGUSER", "PGDATABASE")}
+    return subprocess.Popen(["patroni", path], env=env)
+
+
+def check_settings():
+    """Exits unless PostgreSQL accepts the settings. Patroni would leave out the wrong ones."""
+    with tempfile.TemporaryDirectory() as folder:
+        for name in "postgresql.conf", "postgresql.auto.conf":
+            open(f"{folder}/{name}", "w").close()
+        if subprocess.run(["postgres", "-C", "port", "-D", folder, *OPTIONS], stdout=subprocess.DEVNULL).returncode:
+            sys.exit("PostgreSQL refuses the settings: correct them in postgres().")
+
+
+def check_version(version):
+    if version != os.environ["PG_MAJOR"]:
+        sys.exit(f"The data is from PostgreSQL {version}, which version {os.environ['PG_MAJOR']} can't read. Deploy "
+                 f"version = {version} again, or restore a backup with `orch volume restore`.")
+
+
+def _identifier(text):
+    return '"' + text.replace('"', '""') + '"'
+
+
+def _literal(text):
+    return "E'" + text.replace("\\", "\\\\").replace("'", "''").replace("\n", "\\n") + "'"
+
+
+def password_statements():
+    """Returns the SQL that gives both roles the passwords that this task has."""
+    return "".join(f"ALTER ROLE {_identifier(role)} PASSWORD {_literal(secret(variable))};"
+                   for role, variable in ((USER, "POSTGRES_PASSWORD_FILE"), (ADMIN, "ORCH_PG_PASSWORD_FILE")))
+
+
+# No password may reach the log, and no setting of the user's may hold up the library's own statements.
+SESSION = ["-c", "log_statement=none", "-c", "log_min_error_statement=panic", "-c", "log_min_duration_statement=-1",
+           "-c", "default_transaction_read_only=off", "-c", "statement_timeout=0"]
+
+
+def _run_alone(data, *statements):
+    command = ["postgres", "--single", "-D", data, *OPTIONS, *SESSION, "-c", "exit_on_error=on", "template1"]
+    if subprocess.run(command, input="\n".join(statements) + "\n", text=True, stdout=subprocess.DEVNULL).returncode:
+        sys.exit("PostgreSQL cannot prepare the data; its own message is above.")
+
+
+def create():
+    """Creates a database as the official image does."""
+    new = volume.ROOT + "/new"
+    shutil.rmtree(new, ignore_errors=True)
+    subprocess.run(["initdb", "-D", new, "--username=" + USER, "--data-checksums", "--auth=trust"], check=True,
+                   stdout=subprocess.DEVNULL)
+    if DATABASE != "postgres":
+        _run_alone(new, "CREATE DATABASE " + _identifier(DATABASE))
+    volume.move(new, volume.DATA)
+
+
+def adopt():
+    """Makes the data that of a primary which Patroni can log in to."""
+    check_version(volume.version())
+    os.chmod(volume.DATA, 0o700)
+    for name in "standby.signal", "postmaster.pid", "patroni.dynamic.json":
+        with contextlib.suppress(FileNotFoundError):
+            os.remove(f"{volume.DATA}/{name}")
+    _run_alone(
+        volume.DATA,
+        f"DO $$ BEGIN IF to_regrole('{ADMIN}') IS NULL THEN CREATE ROLE {ADMIN}; END IF; END $$",
+        f"ALTER ROLE {ADMIN} LOGIN SUPERUSER REPLICATION PASSWORD {_literal(secret('ORCH_PG_PASSWORD_FILE'))}",
+    )
+
+
+def has_lower_limits(running):
+    """Reports whether the primary has lowered its limits far enough that a restart of this standby applies them."""
+    lines = subprocess.run(["pg_controldata", volume.DATA], env=os.environ | {"LC_ALL": "C"}, capture_output=True,
+                           text=True).stdout.splitlines()
+    control = dict(line.split(" setting:") for line in lines if " setting:" in line)
+    return any(int(control.get(key, running[name])) < running[name] for name, key in LIMITS.items())
+
+
+def kill():
+    """Kills all processes that work in the data directory, which are those of PostgreSQL."""
+    for link in glob.glob("/proc/[0-9]*/cwd"):
+        with contextlib.suppress(OSError):
+            if os.readlink(link) == volume.DATA:
+                os.kill(int(link.split("/")[2]), signal.SIGKILL)

@@ -1,0 +1,103 @@
+"""A member's volume. Each change is atomic, and a member that is killed between two of them can continue.
+
+  pgdata/       PostgreSQL's files, in the same place as with a single instance
+  member        says that this is one of three copies, so that a single instance refuses it
+  generation    the id of the data; see generation.py
+  led-ID        the newest timeline of that generation on which this member was the primary
+  previous/ID/  the data of an earlier generation
+"""
+
+import glob
+import os
+import shutil
+import time
+
+DATA = os.environ["PGDATA"]
+ROOT = os.path.dirname(DATA)
+PREVIOUS = ROOT + "/previous"
+_TRACES = "PG_VERSION", "*/docker/PG_VERSION", "pgdata/*", "previous/*"  # of any database, also in other layouts
+KEEP_SECONDS = 72 * 3600  # longer than orch's trash keeps the volume that a restore has replaced
+
+
+def read(name):
+    try:
+        with open(f"{ROOT}/{name}") as file:
+            return file.read().strip()
+    except FileNotFoundError:
+        return None
+
+
+def write(name, text):
+    with open(f"{ROOT}/{name}.tmp", "w") as file:
+        file.write(f"{text}\n")
+        file.flush()
+        os.fsync(file.fileno())
+    move(f"{ROOT}/{name}.tmp", f"{ROOT}/{name}")
+
+
+def move(source, target):
+    os.rename(source, target)
+    for path in source, target:
+        folder = os.open(os.path.dirname(path), os.O_RDONLY)
+        os.fsync(folder)
+        os.close(folder)
+
+
+def has_data():
+    return os.path.exists(DATA + "/global/pg_control")  # a clone gets this file last
+
+
+def version():
+    return read("pgdata/PG_VERSION")
+
+
+def timeline():
+    names = glob.glob("????????.history", root_dir=DATA + "/pg_wal")
+    return max((int(name[:8], 16) for name in names), default=1)
+
+
+def state():
+    generation = read("generation")
+    return {
+        "generation": generation,
+        "has_data": has_data(),
+        "is_blank": not generation and not any(glob.glob(p, root_dir=ROOT) for p in _TRACES),
+        "timeline": timeline(),
+        "led": int(read(f"led-{generation}") or 0),
+    }
+
+
+def note_primary():
+    name, newest = "led-" + read("generation"), str(timeline())
+    if read(name) != newest:
+        write(name, newest)
+
+
+def set_aside(name):
+    if os.path.exists(DATA):
+        os.makedirs(PREVIOUS, exist_ok=True)
+        shutil.rmtree(f"{PREVIOUS}/{name}", ignore_errors=True)
+        os.utime(DATA)
+        move(DATA, f"{PREVIOUS}/{name}")
+
+
+def follow(generation):
+    set_aside(read("generation") if has_data() else "incomplete")
+    write("generation", generation)
+
+
+def prepare():
+    """Brings back the data of the volume's generation if it was set aside, or else makes room for a clone."""
+    if not has_data():
+        set_aside("incomplete")
+        if os.path.exists(earlier := f"{PREVIOUS}/{read('generation')}"):
+            move(earlier, DATA)
+
+
+def expire():
+    for path in glob.glob(PREVIOUS + "/*"):
+        if time.time() - os.stat(path).st_mtime > KEEP_SECONDS:
+            shutil.rmtree(PREVIOUS + "/incomplete", ignore_errors=True)
+            if os.path.exists(path):
+                move(path, PREVIOUS + "/incomplete")  # so that half of it can never come back
+                shutil.rmtree(PREVIOUS + "/incomplete")

@@ -1,0 +1,155 @@
+"""Watches a running PostgreSQL, and does the chores that Patroni leaves to an operator."""
+
+import base64
+import contextlib
+import threading
+import time
+
+import psycopg2
+
+import server
+import volume
+from cluster import PATRONI_PORT, PEERS, SLOT, Unavailable, member_host, member_state, request, say
+
+FRESH_SECONDS = 5  # how long a successful check counts
+MAX_LAG = 16 << 20  # bytes that a standby may be behind when it becomes ready
+MAX_TIMEOUTS = 4  # in a row, of 3 seconds each, after which a process counts as hung
+CHORE_SECONDS = 10
+
+
+def connect(**where):
+    where = {"host": server.SOCKETS} | where
+    connection = psycopg2.connect(user=server.ADMIN, dbname="postgres", connect_timeout=3,
+                                  options=" ".join(server.SESSION), **where)
+    connection.autocommit = True
+    return connection
+
+
+def query(connection, text, *args):
+    """Returns the first row, or None."""
+    with connection.cursor() as cursor:
+        cursor.execute(text, args or None)
+        return cursor.fetchone() if cursor.description else None
+
+
+def call_patroni(path, body=None, timeout=3):
+    login = base64.b64encode(f"{server.ADMIN}:{server.secret('ORCH_PG_PASSWORD_FILE')}".encode()).decode()
+    return request("127.0.0.1", PATRONI_PORT, path, body, {"Authorization": "Basic " + login}, timeout)[0]
+
+
+class Watch:
+    """Belongs to one run of Patroni. Each check has a thread, because it blocks while its subject hangs."""
+
+    def __init__(self):
+        self.stopped = threading.Event()
+        self.hung = None  # the name of a program
+        self.is_primary = False  # and has its password
+        self._problem, self._checked_at = "PostgreSQL is starting.", time.monotonic()
+        self._connection = None
+        self._has_caught_up = False
+        self._chores_at = time.monotonic()
+        for args in ("Patroni", self._is_patroni_hung), ("PostgreSQL", self._is_postgres_hung):
+            threading.Thread(target=self._watch_hangs, args=args, daemon=True).start()
+        threading.Thread(target=self._watch_service, daemon=True).start()
+
+    def problem(self):
+        """Returns why the member isn't ready, or None."""
+        if time.monotonic() - self._checked_at > FRESH_SECONDS:
+            return "No standby confirms commits." if self.is_primary else "PostgreSQL doesn't respond."
+        return self._problem
+
+    def _watch_hangs(self, name, is_hung):
+        count = 0  # not a time, as the whole container may have been frozen
+        while not self.stopped.wait(0 if count else 2):
+            count = count + 1 if is_hung() else 0
+            if count >= MAX_TIMEOUTS:
+                self.hung = name
+                return
+
+    def _is_patroni_hung(self):
+        try:
+            return call_patroni("/liveness") != 200 and not self.stopped.wait(3)
+        except Unavailable as error:  # it doesn't listen while it waits for etcd
+            return isinstance(error.__cause__, TimeoutError)
+
+    def _is_postgres_hung(self):
+        try:  # Patroni keeps its connection, so it wouldn't notice that there can be no new one
+            connect().close()
+            return False
+        except psycopg2.Error as error:
+            return "timeout expired" in str(error)
+
+    def _watch_service(self):
+        while not self.stopped.wait(0.25 if self._problem else 1):
+            try:
+                self._connection = self._connection or connect()
+                self._problem = self._check()
+            except (psycopg2.Error, OSError) as error:
+                self._problem = "PostgreSQL isn't available: " + " ".join(str(error).split())
+                self._connection, self.is_primary, self._has_caught_up = None, False, False
+            self._checked_at = time.monotonic()
+            if self._connection and self._checked_at - self._chores_at > CHORE_SECONDS:
+                self._chores_at = self._checked_at
+                threading.Thread(target=self._do_chores, daemon=True).start()
+
+    def _check(self):
+        is_standby, exists, lag = query(self._connection, """SELECT pg_is_in_recovery(),
+            EXISTS (SELECT FROM pg_roles, pg_database WHERE rolname = %s AND datname = %s),
+            (SELECT latest_end_lsn - flushed_lsn FROM pg_stat_wal_receiver WHERE status = 'streaming')""",
+                                        server.USER, server.DATABASE)
+        if not exists:
+            return (f"There is no user {server.USER} or no database {server.DATABASE}. They are only created once, so "
+                    "change them back in postgres(), or create them.")
+        if is_standby:
+            self._has_caught_up = lag is not None and (self._has_caught_up or lag < MAX_LAG)
+            return None if self._has_caught_up else "This standby doesn't stream from a primary, or is far behind."
+        if not self.is_primary:
+            volume.note_primary()
+            query(self._connection, "SET LOCAL synchronous_commit = local; " + server.password_statements())
+            self.is_primary = True
+        # Only a commit that writes something waits for a standby. This one leaves the user's databases alone.
+        query(self._connection, f"SET LOCAL synchronous_commit = on; COMMENT ON ROLE {server.ADMIN} IS 'Runs Patroni'")
+        return None
+
+    def _do_chores(self):
+        try:
+            with contextlib.closing(connect()) as connection:
+                if self._problem:
+                    self._clone_if_left_behind(connection)
+                else:
+                    self._restart_if_pending(connection)
+                    volume.expire()
+        except (psycopg2.Error, OSError, Unavailable) as error:
+            say(f"Cannot look after this member: {error}", "chores")
+
+    def _restart_if_pending(self, connection):
+        """Applies lower limits. A standby starts with its primary's, so the update itself leaves them all pending."""
+        running = dict(zip(server.LIMITS, query(connection, "SELECT " + ", ".join(
+            f"current_setting('{name}')::int" for name in server.LIMITS))))
+        if not any(running[name] > int(server.SETTINGS.get(name, default)) for name, default in server.USUAL.items()):
+            return
+        if not self.is_primary and not server.has_lower_limits(running):
+            query(connection, "CHECKPOINT")  # pg_controldata only shows what has been written
+            return
+        peers = {slot: member_state(slot) or {} for slot in PEERS}
+        if not all(p.get("ready") and p["settings"] == server.SETTINGS for p in peers.values()):
+            return
+        if self.is_primary or int(time.time() / CHORE_SECONDS / 2) % 3 + 1 == SLOT:  # standbys take turns
+            say("Restarting PostgreSQL to apply lower limits.", "chores")
+            call_patroni("/restart", {"restart_pending": True}, timeout=60)
+
+    def _clone_if_left_behind(self, connection):
+        """Replaces the data of a standby that was away for so long that the primary no longer has the WAL for it."""
+        (position,) = query(connection, "SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) "
+                            "WHERE pg_is_in_recovery()") or (None,)
+        for slot in PEERS if position else []:
+            peer = member_state(slot) or {}
+            if not (peer.get("ready") and peer["primary"] and peer["generation"] == volume.read("generation")):
+                continue
+            password = server.secret("ORCH_PG_PASSWORD_FILE")
+            with contextlib.closing(connect(host=member_host(slot), password=password, tcp_user_timeout=5000)) as there:
+                (is_gone,) = query(there, """SELECT min(substr(name, 9)) > substr(pg_walfile_name(%s::pg_lsn + 1), 9)
+                    FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'""", position)
+            if is_gone:
+                say("The primary no longer has the WAL that this standby needs, so it is cloned again.", "chores")
+                call_patroni("/reinitialize", {})
