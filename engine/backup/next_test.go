@@ -140,6 +140,18 @@ func TestVolumesNamedAfterSlots(t *testing.T) {
 	}
 }
 
+func TestOnlyTheFirstReplicaIsBackedUp(t *testing.T) {
+	w := newWorld(t)
+	s, _ := hourly()
+	name := "data-" + api.TaskPlaceholder("slot")
+	s.Volumes[0].Name, s.Services[0].Task.Mounts[0].Source, s.Services[0].Replicas = name, name, 12
+	s.Volumes[0].Replica = true
+	w.run(s)
+	require.Len(t, backup.Statuses(w.view(), w.Now, "app"), 1)
+	require.Equal(t, "app/data-1", w.status().Subject)
+	require.Equal(t, api.BackupOK, w.status().State)
+}
+
 func TestACheckNeedsANodeThatSuitsItsJob(t *testing.T) {
 	w := newWorld(t)
 	s, b := hourly()

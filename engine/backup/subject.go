@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -54,10 +55,21 @@ func hasFirstSlot(row *api.Volume) bool {
 	return !row.PerNode && slices.ContainsFunc(row.Slots, func(id string) bool { return strings.HasSuffix(id, ".1") })
 }
 
-// declared returns the backup that a release declares for a volume, by its id, or nil.
+// declared returns the backup that a release declares for a volume, by its id, or nil. Replicas have the same
+// data, and their backups from different moments wouldn't fit together, so only the first slot's volume has one.
 func declared(r *api.Release, id string) *api.BackupSpec {
 	_, name, _ := strings.Cut(id, "/")
-	return state.VolumeSpecOf(r.GetSpec(), name).GetBackup()
+	vol := state.VolumeSpecOf(r.GetSpec(), name)
+	if vol.GetReplica() && !spec.MayName(inFirstSlot.Fill(vol.Name), name) {
+		return nil
+	}
+	return vol.GetBackup()
+}
+
+// inFirstSlot fills in the slot of a volume's name, and keeps the other placeholders.
+var inFirstSlot = api.TaskNames{
+	Slot: "1", Node: api.TaskPlaceholder("node"), ID: api.TaskPlaceholder("id"),
+	Service: api.TaskPlaceholder("service"), Stack: api.TaskPlaceholder("stack"),
 }
 
 // stacksOf returns the names of all stacks, with those that are gone but have backups or runs, sorted.
