@@ -114,7 +114,7 @@ def password_statements():
 
 # No password may reach the log, and no setting of the user's may hold up the library's own statements.
 SESSION = ["-c", "log_statement=none", "-c", "log_min_error_statement=panic", "-c", "log_min_duration_statement=-1",
-           "-c", "default_transaction_read_only=off", "-c", "statement_timeout=0"]
+           "-c", "default_transaction_read_only=off", "-c", "statement_timeout=0", "-c", "synchronous_commit=local"]
 
 
 def _run_alone(data, *statements):

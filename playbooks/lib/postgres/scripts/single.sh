@@ -23,7 +23,8 @@ if [ -s "$PGDATA/PG_VERSION" ]; then
 	chmod 700 "$PGDATA"
 	printf "ALTER ROLE \"%s\" PASSWORD E'%s'\n" "$POSTGRES_USER" "$password" |
 		postgres --single "$@" -c exit_on_error=on -c default_transaction_read_only=off -c log_statement=none \
-			-c log_min_duration_statement=-1 -c log_min_error_statement=panic "$POSTGRES_DB" >/dev/null ||
+			-c log_min_duration_statement=-1 -c log_min_error_statement=panic -c synchronous_commit=local \
+			"$POSTGRES_DB" >/dev/null ||
 		refuse "Cannot set the password of $POSTGRES_USER in database $POSTGRES_DB. If you have changed user," \
 			"database or settings in postgres(), change them back: users and databases are only created once."
 fi

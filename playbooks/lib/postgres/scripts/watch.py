@@ -105,7 +105,7 @@ class Watch:
             return None if self._has_caught_up else "This standby doesn't stream from a primary, or is far behind."
         if not self.is_primary:
             volume.note_primary()
-            query(self._connection, "SET LOCAL synchronous_commit = local; " + server.password_statements())
+            query(self._connection, server.password_statements())
             self.is_primary = True
         # Only a commit that writes something waits for a standby. This one leaves the user's databases alone.
         query(self._connection, f"SET LOCAL synchronous_commit = on; COMMENT ON ROLE {server.ADMIN} IS 'Runs Patroni'")
