@@ -129,8 +129,8 @@ var portFunc = &Func{
 		{Name: "name", Kind: textKind, Default: "None",
 			Doc: `Name for SRV lookups: "metrics" resolves as _metrics._tcp.SERVICE.`},
 		{Name: "role", Kind: textKind, Default: "None",
-			Doc: "Forward the published port to the tasks that have this role, instead of the ready ones. Connections " +
-				"are reset when their task loses the role. Only for tcp."},
+			Doc: "Forward the published port to the tasks that have this role, instead of the ready ones. " +
+				"Connections are reset when their task loses the role. Only for tcp."},
 	},
 	Example: `port(8888, publish = 80)`,
 	build: func(c *call) (starlark.Value, error) {

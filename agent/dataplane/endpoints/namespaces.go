@@ -63,7 +63,8 @@ func (t *table) virtuals(node string, local map[string]Local, ports *insides) ma
 		}
 	}
 	for _, v := range t.roleVirtuals(node, local) {
-		all[v.network] = append(all[v.network], &api.Virtual{Address: v.address, Targets: t.answering(v.network, v.open)})
+		virtual := &api.Virtual{Address: v.address, Targets: t.answering(v.network, v.open)}
+		all[v.network] = append(all[v.network], virtual)
 	}
 	return all
 }

@@ -58,7 +58,9 @@ func (t *table) holders(service, role, node string, local map[string]Local) (ope
 }
 
 // leadToRole makes the route of a published port lead to the holders of its role, as far as they are among reached.
-func (t *table) leadToRole(r *api.Route, p *api.PortSpec, reached []*api.Endpoint, node string, local map[string]Local) {
+func (t *table) leadToRole(
+	r *api.Route, p *api.PortSpec, reached []*api.Endpoint, node string, local map[string]Local,
+) {
 	r.ForRole, r.Steered, r.Targets = true, false, nil
 	open, kept := t.holders(r.Service, p.Role, node, local)
 	for _, e := range open {
