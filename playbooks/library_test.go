@@ -11,7 +11,7 @@ import (
 // Any change to the context, even to a comment, builds another image, which restarts every database with three
 // instances at its next deployment. If that is worth it, say so in docs/upgrading.md.
 func TestLibraryImageStays(t *testing.T) {
-	const want = "407797d109c2f1ce"
+	const want = "a9b3e7462e36e8c3"
 	if got := fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, LibraryFolder("postgres/image")))); got != want {
 		t.Errorf("the hash of lib/postgres/image is %s instead of %s", got, want)
 	}

@@ -131,7 +131,7 @@ def postgres(
     if instances == 1:
         services = _single(name, server, settings, publish)
     else:
-        services = _three(name, common, server, settings, publish)
+        services = _three(name, common, server, settings, publish, folder)
     return struct(
         services = services,
         service = services[0],
@@ -155,7 +155,7 @@ def _single(name, server, settings, publish):
         **server
     )]
 
-def _three(name, common, server, settings, publish):
+def _three(name, common, server, settings, publish, folder):
     private = network(name + "-etcd", internal = True)
 
     # A standby can't be promoted while it looks up its former primary, so that must not take long.
@@ -164,9 +164,9 @@ def _three(name, common, server, settings, publish):
     etcd = service(
         name + "-etcd",
         entrypoint = ["python3", "-B", _SCRIPTS + "/start_etcd.py"],
-        env = env,
+        env = env | {"ORCH_PG_ETCD_DATA": folder + "/etcd"},
         networks = [private],
-        mounts = [mount(volume(name + "-etcd-" + task.slot, replica = True), "/var/lib/etcd")],
+        mounts = [mount(volume(name + "-etcd-" + task.slot, replica = True), folder)],  # at the image's VOLUME
         health = health.http("/health", port = 2379, interval = "2s", start_period = "2m"),
         **(common | trio)
     )

@@ -9,4 +9,3 @@ RUN if ! command -v patroni || ! command -v etcd || ! python3 -c 'import etcd, p
 RUN python3 -c 'import sys; from patroni.version import __version__ as v; \
 sys.exit(0 if [int(n) for n in v.split(".")[:3]] >= [4, 0, 7] else \
 "Patroni " + v + " can lose commits, and postgres() needs 4.0.7 or newer: use an image that is based on Debian 13")'
-RUN install -d -o postgres -g postgres -m 700 /var/lib/etcd

@@ -10,7 +10,7 @@ import time
 from cluster import (ETCD_EMPTY_PORT, ETCD_PEER_PORT, ETCD_PORT, PEERS, SLOT, SLOTS, Etcd, Unavailable, ask, etcd_host,
                      is_etcd_empty, member_state, say, serve)
 
-DATA = "/var/lib/etcd/data"
+DATA = os.environ["ORCH_PG_ETCD_DATA"]
 
 
 def url(slot, port):
