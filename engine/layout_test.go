@@ -84,7 +84,7 @@ var may = map[string][]string{
 	"engine/control/probe":         {"engine/api", "engine/control/rollout"},
 	"engine/control/reconcile": {
 		"engine/api", "engine/spec", "engine/state", "engine/spec/hours", "engine/spec/cron", "engine/volume/place",
-		"engine/volume/volumesnapshot", "engine/control/rollout",
+		"engine/volume/volumesnapshot", "engine/control/rollout", "engine/volume/operation",
 	},
 	"engine/control/release": {
 		"engine/api", "engine/spec", "engine/state", "engine/control/status", "engine/volume/volumesnapshot",
@@ -104,7 +104,9 @@ var may = map[string][]string{
 
 	"engine/backup": {"engine/api", "engine/spec", "engine/state", "engine/volume/operation", "internal/spelling"},
 
-	"engine/volume": {"engine/api", "engine/spec", "engine/state", "engine/volume/place", "internal/spelling"},
+	"engine/volume": {
+		"engine/api", "engine/spec", "engine/state", "engine/volume/place", "internal/spelling", "internal/span",
+	},
 	"engine/volume/operation": {
 		"engine/api", "engine/spec", "engine/state", "engine/schedule", "internal/spelling",
 		"engine/volume/place", "engine/volume",

@@ -70,7 +70,12 @@ func (t *track) obstacle(v state.View) *obstacle {
 	}
 	n := v.Node(t.row.NodeId)
 	if o := nodeObstacle(n, t.row.NodeName); o != nil {
-		if n.GetStatus() != api.NodeUp && len(t.usable) > 0 {
+		switch {
+		case n.GetStatus() == api.NodeUp:
+		case v.CanRefill(t.row):
+			o.advice = fmt.Sprintf("if node %q is gone for good, run `orch volume abandon --replicas --node %[1]s`",
+				t.row.NodeName)
+		case len(t.usable) > 0:
 			o.advice = fmt.Sprintf("if node %q is gone for good, run `orch volume recover %s`", t.row.NodeName, t.id)
 		}
 		return o

@@ -75,6 +75,8 @@ func (s *Server) UpdateNode(
 	switch {
 	case !slices.Contains(availabilities, m.Availability):
 		return nil, invalid("a node is active, paused or drained, not %q", m.Availability)
+	case m.DrainStops && m.Availability != api.NodeDrain:
+		return nil, invalid("only a drain can stop the tasks of a node")
 	case m.Role != "" && api.ParseRole(m.Role) == "":
 		return nil, invalid("a node's role is engine or worker, not %q", m.Role)
 	}
@@ -87,6 +89,7 @@ func (s *Server) UpdateNode(
 		return nil, enroll.Refusal(err)
 	}
 	set := &api.SetNode{Id: n.Id, Availability: m.Availability, Role: role, Labels: m.Labels, HostKey: m.HostKey}
+	set.DrainStops = m.DrainStops
 	audit.Describe(ctx, &api.AuditEntry{About: "node " + n.Name, Detail: describeChange(set)})
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_SetNode{SetNode: set}}); err != nil {
 		return nil, err
@@ -97,6 +100,9 @@ func (s *Server) UpdateNode(
 // describeChange returns the availability, role and labels that a command gives to a node.
 func describeChange(set *api.SetNode) string {
 	words := strings.Fields(set.Availability + " " + roleName(set.Role))
+	if set.DrainStops {
+		words = append(words, "--stop")
+	}
 	for _, name := range slices.Sorted(maps.Keys(set.Labels)) {
 		words = append(words, name+"="+set.Labels[name])
 	}

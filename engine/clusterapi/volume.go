@@ -114,7 +114,7 @@ func rowStatus(v state.View, row *api.Volume, h *api.HostVolume) *api.VolumeStat
 	x := &api.VolumeStatus{
 		Id: row.Id, Node: row.NodeName, Runtime: row.Runtime, Slots: volume.Users(v, row), Row: row,
 		Condition: d.Condition, Problem: d.Problem, Advice: d.Advice,
-		Unpinned: v.DeclarationOf(row) == state.Unpinned, Unused: volume.IsUnused(v, row),
+		Unpinned: v.DeclarationOf(row) == state.Unpinned, Unused: volume.IsUnused(v, row), Replica: v.IsReplica(row),
 	}
 	x.Asleep = slices.ContainsFunc(x.Slots, func(id string) bool {
 		svc := v.Service(v.Slot(id).GetServiceId())

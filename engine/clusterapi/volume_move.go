@@ -68,7 +68,9 @@ func newOperationID() string { return strings.ToLower(rand.Text()) }
 
 // planMove decides a request for a move. A new operation gets the id.
 func planMove(ctx context.Context, v state.View, m *api.MoveVolumeRequest, id string) (*operation.Started, error) {
-	r := operation.MoveRequest{ID: id, By: ca.From(ctx).ID, Volume: m.Volume, MaxStop: m.MaxStop.AsDuration()}
+	r := operation.MoveRequest{
+		ID: id, By: ca.From(ctx).ID, Volume: m.Volume, MaxStop: m.MaxStop.AsDuration(), Force: m.Force,
+	}
 	var err error
 	if r.From, err = holderID(v, m.Volume, m.From); err != nil {
 		return nil, err
@@ -148,7 +150,7 @@ func (s *Server) proposeOperation(
 func describeMove(v state.View, started *operation.Started) *api.VolumeMove {
 	first, op := started.Rows[0], started.Operation
 	out := &api.VolumeMove{Operation: op.GetId(), From: first.NodeName, To: first.NodeName, Slots: op.GetSlots()}
-	out.Displaced = started.Displaced
+	out.Displaced, out.Warning = started.Displaced, started.Warning(v)
 	if op != nil {
 		out.From, out.To = endsOf(v, first)
 	}

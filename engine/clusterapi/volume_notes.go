@@ -46,7 +46,7 @@ func (notes volumeNotes) of(t *api.Task) string {
 	switch {
 	case !state.Ready(t):
 		return ""
-	case phrase.ReasonOf(t.Wait).GetCode() == heldByVolume:
+	case phrase.ReasonOf(t.Wait).GetCode() == heldByVolume, phrase.IsAboutStop(phrase.ReasonOf(t.Wait)):
 		return phrase.Reason(t.Wait)
 	}
 	return notes[[2]string{t.SlotId, t.NodeId}]

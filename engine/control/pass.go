@@ -233,10 +233,12 @@ func (p *planner) place(followed state.Followed) {
 // move lets a task leave its node if another one was found for it and its service can spare it now.
 func (p *planner) move(pl planned, m reconcile.Move, d schedule.Decision) {
 	var reason *api.Phrase
-	switch {
-	case d.Node == "":
+	if d.Node == "" {
 		p.homeless(pl.svc)
-		reason = d.Reason
+	}
+	switch {
+	case d.Node == "" && (!m.Stops || m.Stays != nil):
+		reason = cmp.Or(m.Stays, d.Reason)
 	case !m.Free && pl.plan.Spare == 0:
 		reason = phrase.LeavesLater
 	case !m.Free:
@@ -279,6 +281,7 @@ func (p *planner) wait(t *api.Task, reason *api.Phrase) *api.Wait {
 // request returns the scheduler's request for a task. Tasks of global services are pinned to their
 // node, those with data to the node that has it, and others with an anchor to its node.
 func (p *planner) request(pl planned, t *api.Task) (r schedule.Request) {
+	defer p.heedDrain(&r)
 	defer p.followOperation(&r)
 	svc := pl.svc
 	r = schedule.Request{

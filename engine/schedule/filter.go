@@ -113,6 +113,8 @@ func available(c *candidate) *api.Phrase {
 	switch {
 	case c.Status != api.NodeUp:
 		return phrase.IsDown
+	case c.DrainStops:
+		return phrase.IsDrainedToStop(c.Name)
 	case c.Availability == "drain":
 		return phrase.IsDrained
 	case c.Availability == api.NodePause:

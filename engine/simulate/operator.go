@@ -17,6 +17,7 @@ const operator = "ann"
 func (w *World) Move(m Move) error {
 	started, err := operation.Move(w.State.View(), operation.MoveRequest{
 		ID: w.operationID(), By: operator, Volume: m.Volume, From: w.node(m.From), To: w.node(m.To), MaxStop: m.MaxStop,
+		Force: m.Force,
 	}, w.Now)
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ type Move struct {
 	Volume   string // id
 	From, To string // names of nodes; either may be empty
 	MaxStop  time.Duration
+	Force    bool
 }
 
 // PlayedMove is the result of a move in a Play.

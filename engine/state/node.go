@@ -123,6 +123,7 @@ func (w *writer) setNode(s *api.SetNode) error {
 	}
 	if s.Availability != "" {
 		n.Availability = s.Availability
+		n.DrainStops = n.Availability == api.NodeDrain && (n.DrainStops || s.DrainStops)
 	}
 	if s.Role != "" && s.Role != n.Role {
 		n.Role, n.RoleSince = s.Role, w.now

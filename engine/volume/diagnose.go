@@ -22,7 +22,11 @@ func Diagnose(v state.View, row *api.Volume) Diagnosis {
 		return Diagnosis{condition, fmt.Sprintf(problem, args...), fmt.Sprintf(advice, args...)}
 	}
 	abandon := "`orch volume abandon %[1]s --node %[2]s` lets its tasks start on an empty volume"
-	if !row.InTrash() && isInDoubt(v, row) && v.HasBackup(row.Id) {
+	switch {
+	case row.InTrash() || !isInDoubt(v, row):
+	case v.CanRefill(row):
+		abandon = "`orch volume abandon --replicas --node %[2]s` lets the other replicas fill an empty volume"
+	case v.HasBackup(row.Id):
 		abandon = "`orch volume recover %[1]s` brings it back from its backup, and " + abandon
 	}
 	abandon = "if the data is lost, " + abandon

@@ -158,6 +158,9 @@ func Abandon(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api
 	case lost[0].Busy():
 		return nil, checkIdle(lost[0])
 	}
+	if err := checkReplaceable(v, lost[0], now); err != nil && !r.Force {
+		return nil, err
+	}
 	e, why := newEdit(v, now), phrase.TrashAbandoned
 	if lost[0].Unowned && !lost[0].Exists {
 		why = phrase.TrashSetAside

@@ -26,7 +26,7 @@ func NodeDown(n *api.Node) Finding {
 func (p *clusterStatus) node(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	if n.Status == api.NodeDown {
-		add(NodeDown(n))
+		add(p.withReplicaAdvice(NodeDown(n), n))
 		return // what it said about itself is old
 	}
 	examineAddress(n, add)

@@ -81,16 +81,41 @@ func (p *clusterStatus) examineVolumes(add func(Finding)) {
 				holding = append(holding, v.Id)
 			}
 		}
-		if len(holding) > 0 && n.Availability == api.NodeDrain {
+		switch {
+		case len(holding) > 0 && n.DrainStops:
+			add(node.finding(CodeDrainBlocked, "it is draining, but tasks can't stop yet: "+p.stopWait(n),
+				"wait for that, or end the drain with `orch node activate "+n.Name+"`").withRemedy(RemedyActivateNode))
+		case len(holding) > 0 && n.Availability == api.NodeDrain:
 			add(node.finding(CodeDrainBlocked, "it is draining, but tasks stay there for "+volumeList(holding),
-				"`orch node drain "+n.Name+" --volumes` moves them; `orch node activate "+n.Name+"` ends the drain").
-				withRemedy(RemedyActivateNode))
+				"`orch node drain "+n.Name+" --volumes` moves them, and --stop stops them; `orch node activate "+n.Name+
+					"` ends the drain").withRemedy(RemedyActivateNode))
 		}
 		if len(all) > 0 && !state.KnowsRows(n) {
 			add(node.finding(CodeNodeOutdated,
 				"its orch is too old to notice if data goes missing from "+volumeList(all), "run `orch upgrade`"))
 		}
 	}
+}
+
+// stopWait returns what the first task that a drain has yet to stop on a node waits for.
+func (p *clusterStatus) stopWait(n *api.Node) string {
+	for _, t := range p.undrained {
+		if t.NodeId == n.Id && state.Wanted(t) && t.Wait != nil {
+			return t.SlotId + ": " + t.Wait.Reason
+		}
+	}
+	return "`orch node ps " + n.Name + "` lists them"
+}
+
+// withReplicaAdvice adds to the finding about a node that is down how to give up its replicas, if the engine advises
+// that for any of them.
+func (p *clusterStatus) withReplicaAdvice(f Finding, n *api.Node) Finding {
+	command := "`orch volume abandon --replicas --node " + n.Name + "`"
+	if slices.ContainsFunc(p.volumes, func(v *api.VolumeStatus) bool { return strings.Contains(v.Advice, command) }) {
+		f.Advice = restartAdvice + "; if it is gone for good, run " + command +
+			", recover any other volumes, and run `orch node rm " + n.Name + "`"
+	}
+	return f
 }
 
 // examineOperation adds the newest operation on a volume if it waits, or has failed recently.

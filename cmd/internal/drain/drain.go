@@ -27,6 +27,14 @@ func IsHeldUpBy(v *api.VolumeStatus, tasks []*api.Task) bool {
 	}))
 }
 
+// StopNote says that a node is drained with --stop, or returns "".
+func StopNote(n *api.Node) string {
+	if !n.DrainStops {
+		return ""
+	}
+	return "tasks that can't leave it stop until `orch node activate " + n.Name + "`"
+}
+
 // Sleepers returns the ids of the sleeping services that no other node can take from a node, given by name.
 func Sleepers(stacks []*api.StackStatus, node string) (ids []string) {
 	for _, s := range stacks {

@@ -85,9 +85,11 @@ func StartVolumeMove(
 	cmd *cobra.Command, client clients.Cluster, request *api.MoveVolumeRequest, plan *api.VolumeMove, output string,
 ) (*api.VolumeMove, error) {
 	move := plan
-	if plan.Operation == "" || request.MaxStop != nil { // to follow a move needs no right to change anything
+	// To follow a move needs no right to change anything.
+	if plan.Operation == "" || request.MaxStop != nil || request.Force {
 		r, err := client.MoveVolume(cmd.Context(), connect.NewRequest(&api.MoveVolumeRequest{
 			Volume: request.Volume, From: cmp.Or(request.From, plan.From), To: plan.To, MaxStop: request.MaxStop,
+			Force: request.Force,
 		}))
 		if err != nil {
 			return nil, err
@@ -113,6 +115,9 @@ func StartVolumeMove(
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Moving %s from %s to %s%s.\n",
 		SizedVolumes(move.Volumes...), move.From, move.To, with)
+	if move.Warning != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s.\n", move.Warning)
+	}
 	for _, row := range move.Displaced {
 		fmt.Fprintf(cmd.OutOrStdout(), "The unused copy of %s on %s is in the trash until you purge it; "+
 			"`orch volume export %[1]s --node %[2]s --generation %d` saves it.\n", row.Id, move.To, row.Generation)

@@ -23,6 +23,7 @@ import (
 // drainOptions are the flags of `orch node drain`.
 type drainOptions struct {
 	wait, volumes bool
+	stop, force   bool
 	timeout       time.Duration
 	maxStop       cli.MaxStop
 }
@@ -32,8 +33,13 @@ func nodeDrain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "drain NODE", Short: "Move tasks off a node, except tasks pinned by volumes",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if o.maxStop.Duration != nil && !o.volumes {
+			switch {
+			case o.maxStop.Duration != nil && !o.volumes:
 				return cli.Exit(2, "orch: --max-stop needs --volumes")
+			case o.force && !o.volumes:
+				return cli.Exit(2, "orch: --force needs --volumes")
+			case o.stop && o.volumes:
+				return cli.Exit(2, "orch: --stop leaves the volumes on the node, and --volumes moves them: choose one")
 			}
 			return cli.Exactly("a node")(cmd, args)
 		},
@@ -48,15 +54,23 @@ volumes and their tasks to other nodes, one after the other, as
 it, orch names the volumes that hold up the drain, and --wait fails at once.
 A copy that nothing uses doesn't hold it up, and stays if it can't be moved.
 
-A sleeping service counts like a task: if it can't move, it holds up the drain
-and still wakes on the node.`,
-		Example: "  orch node drain n1 --wait\n  orch node drain n1 --volumes --wait",
-		RunE:    clients.WithCluster(o.drain),
+--stop is for a reboot: it stops the tasks that can't leave the node, because of
+their volumes or because no other node fits, and ` + "`orch node activate`" + ` starts
+them again. A task only stops once its service can spare it (min_available), so
+the drain of the next node waits until this one's replicas are ready again.
+
+Without --stop, a sleeping service counts like a task: if it can't move, it
+holds up the drain and still wakes on the node.`,
+		Example: "  orch node drain n1 --wait\n  orch node drain n1 --volumes --wait\n" +
+			"  orch node drain n1 --stop --wait",
+		RunE: clients.WithCluster(o.drain),
 	}
 	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until no task runs there")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 10*time.Minute,
 		"with --wait: give up after this `time`, not counting --volumes; the node stays drained")
 	cmd.Flags().BoolVar(&o.volumes, "volumes", false, "also move the node's volumes, and wait for that")
+	cmd.Flags().BoolVar(&o.stop, "stop", false, "stop the tasks that can't leave, until the node is activated")
+	cmd.Flags().BoolVar(&o.force, "force", false, "with --volumes: don't wait for min_available")
 	cmd.Flags().Var(&o.maxStop, "max-stop",
 		"with --volumes: longest `time` that a move may stop its tasks (default 20s)")
 	return cmd
@@ -69,33 +83,39 @@ func (o *drainOptions) drain(cmd *cobra.Command, client clients.Cluster, args []
 			return err
 		}
 	}
-	request := &api.UpdateNodeRequest{Node: args[0], Availability: api.NodeDrain}
+	request := &api.UpdateNodeRequest{Node: args[0], Availability: api.NodeDrain, DrainStops: o.stop}
 	r, err := client.UpdateNode(ctx, connect.NewRequest(request))
 	if err != nil {
 		return err
 	}
 	node := r.Msg.Node
-	if o.volumes {
-		err = moveVolumesOff(cmd, client, node, o.maxStop)
-	} else {
+	switch {
+	case o.stop && !node.DrainStops:
+		return fmt.Errorf("node %s is draining, but the cluster is too old for --stop: run `orch upgrade`", node.Name)
+	case o.volumes:
+		err = o.moveVolumesOff(cmd, client, node)
+	case node.DrainStops:
+		err = cli.Report(cmd, nil, "Tasks that can't leave %s stop there until `orch node activate %[1]s`.", node.Name)
+	default:
 		err = reportVolumesLeft(cmd, client, node, o.wait)
 	}
 	switch {
 	case err != nil:
 		return err
 	case o.wait:
-		return waitDrained(cmd, client, node.Name, o.timeout)
+		return waitDrained(cmd, client, node, o.timeout)
 	}
 	return cli.Report(cmd, nil, "Node %s is draining: `orch node ps %[1]s` lists the remaining tasks.", node.Name)
 }
 
 // waitDrained waits until no task runs on a node. It prints the remaining tasks whenever they change.
-func waitDrained(cmd *cobra.Command, client clients.Cluster, node string, timeout time.Duration) error {
+func waitDrained(cmd *cobra.Command, client clients.Cluster, n *api.Node, timeout time.Duration) error {
+	node := n.Name
 	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 	defer cancel()
 	last, text := "", ""
 	err := cli.WaitUntil(ctx, 200*time.Millisecond, func() bool {
-		left, err := remainingOn(ctx, client, node)
+		left, err := remainingOn(ctx, client, n)
 		switch {
 		case err == nil:
 			if text = left; text == "" {
@@ -116,23 +136,26 @@ func waitDrained(cmd *cobra.Command, client clients.Cluster, node string, timeou
 	case cmd.Context().Err() != nil:
 		return cmd.Context().Err()
 	}
+	if !n.DrainStops {
+		text += "\n`orch node drain " + node + " --stop` stops the tasks that can't leave the node."
+	}
 	return cli.Exit(1, fmt.Sprintf("orch: node %s is not drained after %s: %s", node, span.Format(timeout), text))
 }
 
 // remainingOn returns the tasks that are left on a node, or else the sleeping services; "" if there are none.
-func remainingOn(ctx context.Context, client clients.Cluster, node string) (string, error) {
+func remainingOn(ctx context.Context, client clients.Cluster, n *api.Node) (string, error) {
 	tasks, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Consoles: true}))
 	if err != nil {
 		return "", err
 	}
-	if text := remainingTasks(tasks.Msg, node); text != "" {
+	if text := remainingTasks(tasks.Msg, n.Name); text != "" || n.DrainStops {
 		return text, nil
 	}
 	stacks, err := client.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{}))
 	if err != nil {
 		return "", err
 	}
-	if ids := drain.Sleepers(stacks.Msg.Stacks, node); len(ids) > 0 {
+	if ids := drain.Sleepers(stacks.Msg.Stacks, n.Name); len(ids) > 0 {
 		return "asleep, and no other node fits: " + strings.Join(ids, ", "), nil
 	}
 	return "", nil
@@ -149,7 +172,7 @@ func remainingTasks(r *api.ListTasksResponse, node string) string {
 		if r.NodeNames[t.NodeId] == node || t.NodeId == node {
 			remaining = append(remaining, t)
 		}
-		if t.Wait != nil {
+		if t.Wait != nil && (t.NodeId != "" || waits[t.SlotId] == "") { // its own says more than the next one's
 			waits[t.SlotId] = term.Line(t.Wait.Reason)
 		}
 	}

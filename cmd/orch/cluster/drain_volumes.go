@@ -54,6 +54,9 @@ func reportVolumesLeft(cmd *cobra.Command, client clients.Cluster, n *api.Node, 
 		}
 	}
 	list += fmt.Sprintf("\n`orch node drain %s --volumes` moves the volumes and their tasks to other nodes.", n.Name)
+	if heldUp {
+		list += fmt.Sprintf("\n`orch node drain %s --stop` stops the tasks instead, as for a reboot.", n.Name)
+	}
 	switch {
 	case heldUp && wait:
 		return cli.Exit(1, fmt.Sprintf("orch: node %s is draining, but its volumes keep tasks there:%s", n.Name, list))
@@ -65,7 +68,7 @@ func reportVolumesLeft(cmd *cobra.Command, client clients.Cluster, n *api.Node, 
 
 // moveVolumesOff moves the volumes of a node to others, one group after the other. A group that fails doesn't stop the
 // next ones. A copy that nothing uses moves if it can, and otherwise stays without failing the drain.
-func moveVolumesOff(cmd *cobra.Command, client clients.Cluster, n *api.Node, maxStop cli.MaxStop) error {
+func (o *drainOptions) moveVolumesOff(cmd *cobra.Command, client clients.Cluster, n *api.Node) error {
 	ctx := cmd.Context()
 	tried := map[string]bool{} // by id
 	again := "`orch node drain " + n.Name + " --volumes`"
@@ -81,7 +84,7 @@ func moveVolumesOff(cmd *cobra.Command, client clients.Cluster, n *api.Node, max
 		if i < 0 {
 			return reportUnmoved(cmd, n, all, again)
 		}
-		request := &api.MoveVolumeRequest{Volume: all[i].Id, From: n.Id, MaxStop: maxStop.Duration}
+		request := &api.MoveVolumeRequest{Volume: all[i].Id, From: n.Id, MaxStop: o.maxStop.Duration, Force: o.force}
 		err = moveGroup(cmd, client, request, tried)
 		var exit *cli.ExitError
 		switch {

@@ -12,6 +12,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/drain"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
@@ -62,7 +63,8 @@ error. -o wide adds labels, runtimes, resources, addresses and versions.`,
 				role += " (leader)"
 			}
 			t.Add(n.Name, role, n.Status, n.Availability, cli.Ago(n.StatusSince), labels(n.Labels), runtimes(n),
-				cmp.Or(unfit[n.Id], n.StatusReason, render.LostNodeAddress(n)), fmt.Sprintf("%g", cpus(n)),
+				cmp.Or(unfit[n.Id], n.StatusReason, render.LostNodeAddress(n), drain.StopNote(n)),
+				fmt.Sprintf("%g", cpus(n)),
 				fmt.Sprintf("%d MiB", memory(n)), nodeAddress(n), n.Id, n.Facts.GetVersion())
 		}
 		return t
@@ -101,6 +103,9 @@ func printNode(cmd *cobra.Command, r *api.InspectNodeResponse) {
 	line("role", "%s", api.RoleName(n.Role))
 	line("status", "%s for %s  %s", n.Status, cli.Ago(n.StatusSince), n.StatusReason)
 	line("availability", "%s", n.Availability)
+	if n.DrainStops {
+		line("drain", "%s", drain.StopNote(n))
+	}
 	line("labels", "%s", labels(n.Labels))
 	line("address", "%s  %s", nodeAddress(n), render.LostNodeAddress(n))
 	if e := r.Engine; e != nil {

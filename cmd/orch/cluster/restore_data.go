@@ -41,6 +41,7 @@ type recovery struct {
 	volumes  []*api.VolumeStatus
 	stacks   []*api.StackStatus
 	backedUp map[string]bool // by id of a volume
+	emptied  []string        // ids of the replicas that this run has given up
 	// recoveries has the last one that was seen in a row, by its key. The volume's next backup replaces it there.
 	recoveries map[string]*api.VolumeOperation
 
@@ -165,9 +166,9 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 	}
 	tried, followed := map[string]bool{}, map[string]bool{} // by the key of a row, and by the id of an operation
 	isLost := func(v *api.VolumeStatus) bool {
-		return r.isGone(v.Row.NodeId) && r.backedUp[v.Id] && !tried[v.Row.Key()] && !v.Row.Busy() &&
-			(v.Condition == api.VolumeStranded || v.Condition == api.VolumeUnreachable)
+		return r.isLost(v) && r.backedUp[v.Id] && !tried[v.Row.Key()] && !v.Row.Busy()
 	}
+	isRestoring := func(v *api.VolumeStatus) bool { return r.isLost(v) && v.Row.Busy() }
 	isRecovering := func(v *api.VolumeStatus) bool {
 		return v.Row.Busy() && v.Row.Operation.Kind == api.OperationRecover && !followed[v.Row.Operation.Id]
 	}
@@ -175,12 +176,25 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 		if err := r.look(ctx); err != nil {
 			return err
 		}
+		if i := slices.IndexFunc(r.volumes, r.mayStartEmpty); i >= 0 {
+			r.startEmpty(ctx, r.volumes[i].Row)
+			continue
+		}
 		if i := slices.IndexFunc(r.volumes, isLost); i >= 0 {
 			row := r.volumes[i].Row
 			tried[row.Key()] = true
 			if err := r.start(ctx, row); err != nil {
 				r.failures[row.Key()] = clients.Explain(err)
 			}
+			continue
+		}
+		if slices.ContainsFunc(r.volumes, r.isUnsavedReplica) && slices.ContainsFunc(r.volumes, isRestoring) {
+			// Following a recovery would wait until its task is ready, which may take the other replicas.
+			r.say("Waiting for the backups, before the other replicas start empty.")
+			isDue := func() bool {
+				return slices.ContainsFunc(r.volumes, r.mayStartEmpty) || !slices.ContainsFunc(r.volumes, isRestoring)
+			}
+			_ = r.await(ctx, convergeTimeout, isDue) // the next look returns an error that lasts
 			continue
 		}
 		i := slices.IndexFunc(r.volumes, isRecovering)

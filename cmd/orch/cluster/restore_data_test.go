@@ -67,3 +67,24 @@ func TestTheSummaryHasAVolumeThatWasBackedUpAfterItsRecovery(t *testing.T) {
 	require.NoError(t, r.look(t.Context()))
 	require.Equal(t, []restoredVolume{{ID: "shop/data", TakenAt: taken.AsTime()}}, r.summarize("prod").Volumes)
 }
+
+func TestAReplicaStartsEmptyAfterTheBackupsOfItsService(t *testing.T) {
+	lost := func(id, slot string) *api.VolumeStatus {
+		row := &api.Volume{Id: id, NodeId: "old"}
+		return &api.VolumeStatus{Id: id, Row: row, Slots: []string{slot}, Replica: true, Condition: api.VolumeStranded}
+	}
+	first, log := lost("shop/db-1", "shop/db.1"), lost("shop/log-1", "shop/db.1")
+	second, etcd := lost("shop/db-2", "shop/db.2"), lost("shop/etcd-1", "shop/db-etcd.1")
+	r := &recovery{
+		replacesAll: true, record: &datadir.Restored{Nodes: []datadir.FormerNode{{ID: "old"}}},
+		volumes: []*api.VolumeStatus{first, log, second, etcd}, backedUp: map[string]bool{first.Id: true},
+	}
+	require.False(t, r.mayStartEmpty(first), "it has a backup")
+	require.True(t, r.mayStartEmpty(log), "the recovery of its slot needs that")
+	require.True(t, r.mayStartEmpty(etcd))
+	require.False(t, r.mayStartEmpty(second))
+	first.Condition = api.VolumeOK
+	require.True(t, r.mayStartEmpty(second))
+	second.Replica = false
+	require.False(t, r.mayStartEmpty(second))
+}

@@ -80,6 +80,8 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 		case v.Problem == "" && (!v.Row.Exists || v.Unpinned || isNew):
 			continue // it had no data, or is younger than the restore
 		case v.Problem == "":
+		case r.isUnsavedReplica(v):
+			result.Problem = "it is a replica, and only starts empty once the backups of its service are restored"
 		case !r.backedUp[v.Id]:
 			result.Problem = "it has no backup, so its tasks wait: " + v.Advice
 		case r.failures[v.Row.Key()] != "":
@@ -92,6 +94,7 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 		}
 		s.Volumes = append(s.Volumes, result)
 	}
+	s.Notes = append(s.Notes, r.emptiedNotes()...)
 	for _, stack := range r.stacks {
 		if svc := laggard(stack); svc != nil {
 			s.Problems = append(s.Problems,

@@ -40,25 +40,3 @@ needs --yes.`,
 		Example: "  orch volume adopt shop/data\n  orch volume adopt shop//srv/data --node n2",
 	})
 }
-
-func volumeAbandon() *cobra.Command {
-	return copyChange{
-		method: clients.Cluster.AbandonVolume,
-		question: func(rows []*api.Volume, describe func(*api.Volume) string) (text string) {
-			for _, row := range rows {
-				text += "This gives up the data of " + describe(row) + ".\n"
-			}
-			return text + "Its tasks will start on an empty volume. Abandon it?"
-		},
-		result: func(row *api.Volume) string {
-			return fmt.Sprintf("Volume %s on %s is abandoned: its tasks start on an empty one.", row.Id, row.NodeName)
-		},
-	}.command(&cobra.Command{
-		Use: "abandon STACK/VOLUME", Short: "Give up lost data, so that tasks start on an empty volume",
-		Long: `A task waits while its data is missing, or on a node that is down or removed. If
-the data is lost for good, abandon it: the task then starts on a new, empty
-volume. If you have a backup, ` + "`orch volume import`" + ` restores it instead.
-
-Asks for confirmation; without a terminal, it needs --yes.`,
-	})
-}

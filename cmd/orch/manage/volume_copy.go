@@ -30,6 +30,8 @@ type copyChange struct {
 	result func(row *api.Volume) string
 	// hasOnly adds the flag --only.
 	hasOnly bool
+	// hasForce adds the flag --force.
+	hasForce bool
 }
 
 // command completes a command that makes the change, after a dry run and a question.
@@ -69,6 +71,9 @@ func (c copyChange) command(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().Uint64Var(&generation, "generation", 0, "the copy with this `number`, if a node has several")
 	if c.hasOnly {
 		cmd.Flags().BoolVar(&request.Only, "only", false, "also replace the copies that other replicas use")
+	}
+	if c.hasForce {
+		cmd.Flags().BoolVar(&request.Force, "force", false, "abandon a replica even if that is unsafe")
 	}
 	cli.YesFlag(cmd, &yes)
 	return cmd

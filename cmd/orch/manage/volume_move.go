@@ -19,6 +19,7 @@ type moveOptions struct {
 	node, output        string
 	maxStop             cli.MaxStop
 	cancel, detach, yes bool
+	force               bool
 }
 
 func volumeMove() *cobra.Command {
@@ -35,6 +36,8 @@ they run again where they were. The old copy goes to the trash.
 
 If the tasks are expected to be stopped for longer than --max-stop, the move
 waits and says so. Run the command again with a higher limit to let it continue.
+It also waits while a service that sets min_available, or has a volume with
+replica = True, can't spare the tasks. --force stops them anyway.
 
 The cluster carries the move out, so Ctrl-C only stops watching it. The same
 command follows it again. Exits with 0 if the volume was moved, and with 1 if
@@ -48,11 +51,12 @@ the move failed, was cancelled or was refused.`,
 			return cancelOperation(cmd, client, &api.VolumeRequest{Volume: args[0], Node: o.node}, o.output)
 		}
 		return o.move(cmd, client, &api.MoveVolumeRequest{
-			Volume: args[0], From: o.node, To: strings.Join(args[1:], ""), MaxStop: o.maxStop.Duration,
+			Volume: args[0], From: o.node, To: strings.Join(args[1:], ""), MaxStop: o.maxStop.Duration, Force: o.force,
 		})
 	})
 	cmd.Flags().StringVar(&o.node, "node", "", "move the copy on this `node`, if several nodes have one")
 	cmd.Flags().Var(&o.maxStop, "max-stop", "longest `time` that the tasks may be stopped (default 20s)")
+	cmd.Flags().BoolVar(&o.force, "force", false, "stop the tasks even if that goes below min_available")
 	cmd.Flags().BoolVar(&o.cancel, "cancel", false, "cancel the volume's move or import; the data stays where it is")
 	cmd.Flags().BoolVarP(&o.detach, "detach", "d", false, "start the move and don't wait for it")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json for one event per line")
@@ -110,6 +114,9 @@ func moveQuestion(m *api.VolumeMove) string {
 	}
 	for _, row := range m.Displaced {
 		text += fmt.Sprintf("The unused copy of %s on %s goes to the trash.\n", row.Id, m.To)
+	}
+	if m.Warning != "" {
+		text += "Warning: " + m.Warning + ".\n"
 	}
 	if len(m.Slots) > 0 {
 		text += "Tasks keep running during the copy, and are stopped briefly at its end.\n"

@@ -29,6 +29,7 @@ func (s *service) weigh(slots []*api.Slot) {
 		wanted[slot.Id] = true
 		living, serves := s.count(slot.Id)
 		beside += max(living-1, 0)
+		serves = serves && !s.view.MovedRow(slot.Id).GetOperation().Halts() // it is about to stop
 		if s.svc.Spec.GetUpdate().GetMinAvailable() == "" &&
 			(s.view.IsExcess(s.svc, s.tasks[slot.Id]) || isRushing && slices.ContainsFunc(s.tasks[slot.Id], isAway)) {
 			continue // it is no part of the one batch that may be down
@@ -47,7 +48,7 @@ func (s *service) weigh(slots []*api.Slot) {
 			extra++
 		}
 	}
-	s.spare = n - s.minAvailable(n) - out + extra
+	s.spare = n - s.view.MinAvailable(s.svc, n) - out + extra
 	s.surge = s.maxSurge(n) - beside
 }
 
@@ -67,26 +68,6 @@ func (s *service) count(slot string) (living int, serves bool) {
 		}
 	}
 	return living, serves
-}
-
-// minAvailable returns how many of n slots have to serve: min_available, or else all but one batch.
-func (s *service) minAvailable(n int) int {
-	p := s.svc.Spec.GetUpdate()
-	if p.GetMinAvailable() != "" {
-		if least, err := spec.Amount(p.MinAvailable, n); err == nil {
-			return min(least, n)
-		}
-		return n
-	}
-	parallelism := p.GetParallelism()
-	if r := s.view.Rollout(s.svc.RolloutId); state.IsGoingBack(r) && r.Outcome == "" {
-		parallelism = cmp.Or(s.svc.Spec.GetRollback().GetParallelism(), parallelism)
-	}
-	size, err := spec.BatchSize(parallelism, n)
-	if err != nil {
-		size = 1
-	}
-	return max(n-size, 0)
 }
 
 // maxSurge returns how many tasks may run beside n slots: max_surge, or else n. Only an operator overrides it.

@@ -24,9 +24,11 @@ type Move struct {
 	Why       *api.Phrase
 	StopFirst bool
 	Wish      bool
-	Free      bool // it doesn't serve, so it doesn't count against Plan.Spare
-	Elsewhere bool // its host can't start it: only other nodes will do
-	Explained bool // the plan has set another wait of From, which stays
+	Free      bool        // it doesn't serve, so it doesn't count against Plan.Spare
+	Elsewhere bool        // its host can't start it: only other nodes will do
+	Explained bool        // the plan has set another wait of From, which stays
+	Stops     bool        // its node is drained with --stop, so it also stops if no other node has room
+	Stays     *api.Phrase // with Stops: why it can't do that yet
 }
 
 // leaving is a stop-first task that must leave its node.
@@ -61,6 +63,9 @@ func (s *service) move(slots []*api.Slot) {
 		if held != nil {
 			s.explainOnce(l.task, &api.Wait{ReasonPhrase: phrase.Because(m.Why, held), Since: stamp(s.now)})
 			continue
+		}
+		if m.Stops = s.stopsInPlace(l.task); m.Stops {
+			m.Stays = s.awaitsStop(l.task, len(slots))
 		}
 		m.Explained = s.explains[l.task.Id]
 		s.explains[l.task.Id] = true // control sets the wait when it has looked for a node

@@ -158,9 +158,9 @@ func (s *service) beside(n *api.Node, def bool) bool {
 }
 
 // drained reports whether the service's tasks have to leave n. Those of a global service that is near another one stay
-// as long as that has tasks there.
+// as long as that has tasks there, unless the drain stops those.
 func (s *service) drained(n *api.Node) bool {
-	return n.Availability == api.NodeDrain && !s.beside(n, false)
+	return n.Availability == api.NodeDrain && (n.DrainStops || !s.beside(n, false))
 }
 
 // Hosts returns the nodes that have tasks of a service, by id. A task that has ended counts until its slot's next one

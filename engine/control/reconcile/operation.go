@@ -8,6 +8,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/operation"
 )
 
 // An operation on volumes (package engine/volume/operation) only changes rows. This file gives the tasks their part: a
@@ -84,10 +85,12 @@ func (s *service) halts(row *api.Volume) bool {
 	return true
 }
 
-// halt stops the tasks of a slot, whatever min_available says. Those that need them and stop too come first, so that
-// they can finish their requests.
+// halt stops the tasks of a slot. Those that need them and stop too come first, so that they can finish their requests.
+// A move has waited for min_available before this step. It is checked again, as a drain may have stopped another task
+// in the same moment; the step then runs into its deadline.
 func (s *service) halt(slot *api.Slot, row *api.Volume) {
-	needed := slices.ContainsFunc(row.Operation.Slots, s.stopsEarlier)
+	needed := slices.ContainsFunc(row.Operation.Slots, s.stopsEarlier) ||
+		operation.AwaitsPeers(s.view, operation.Rows(s.view, row.Operation.Id)) != nil
 	for _, t := range s.tasks[slot.Id] {
 		if !state.Live(t) || state.IsStandby(t) {
 			continue
@@ -174,7 +177,7 @@ func (s *service) keptBy(t *api.Task) string {
 // explainKept sets the wait of a task that its volume keeps on a drained node, unless the volume is moving.
 func (s *service) explainKept(t *api.Task) {
 	n := s.node(t.NodeId)
-	if n == nil || !s.drained(n) || !state.Wanted(t) || s.view.MovedRow(t.SlotId).Busy() {
+	if n == nil || !s.drained(n) || n.DrainStops || !state.Wanted(t) || s.view.MovedRow(t.SlotId).Busy() {
 		return
 	}
 	if id := s.keptBy(t); id != "" && state.Ready(t) { // otherwise its agent's message matters more

@@ -71,6 +71,7 @@ func (s *service) slots() {
 			s.vacate(s.slot[id])
 		}
 	}
+	s.stopStranded(slots)
 	s.move(slots)
 	s.unexplain()
 }

@@ -20,7 +20,7 @@ func HoldsVolumes(v state.View, node string) error {
 		return holds(n, all, "save it first, or give it up with --abandon-volumes")
 	}
 	var all []string
-	var movable, unused, perNode, saved *api.Volume
+	var movable, unused, perNode, saved, replica *api.Volume
 	for _, row := range v.VolumesAt(node) {
 		if row.NodeId != node || !v.HoldsData(row) {
 			continue
@@ -29,7 +29,9 @@ func HoldsVolumes(v state.View, node string) error {
 		if n.GetStatus() != api.NodeUp && row.PerNode && slices.ContainsFunc(v.BackupsOf(row.Id), isOwn) {
 			continue // its row stays, and only a new node of this name can recover it
 		}
-		if !row.PerNode && v.HasBackup(row.Id) {
+		if v.CanRefill(row) {
+			replica = row
+		} else if !row.PerNode && v.HasBackup(row.Id) {
 			saved = row
 		}
 		users := v.VolumeUsers(row)
@@ -43,6 +45,10 @@ func HoldsVolumes(v state.View, node string) error {
 		} else {
 			movable = row
 		}
+	}
+	if n.GetStatus() != api.NodeUp && replica != nil {
+		return holds(n, all, fmt.Sprintf("bring the node back; if it is gone for good, run "+
+			"`orch volume abandon --replicas --node %s` first", n.GetName()))
 	}
 	if n.GetStatus() != api.NodeUp && saved != nil {
 		return holds(n, all, fmt.Sprintf("bring the node back; "+rejoinAdvice+"; if it is gone for good, run "+

@@ -82,6 +82,9 @@ func bounds(v state.View, svc *api.Service, stopped *api.Task) error {
 		svc.Spec.Mode == api.ModeReplicated && wanted != int(state.Replicas(svc)) {
 		return nil
 	}
+	if op := v.MovedRow(stopped.SlotId).GetOperation(); op.Halts() && (op.Forced || serve == wanted-1) {
+		return nil // an operator has asked for it, or there is no other replica to wait for
+	}
 	if least, err := spec.Amount(policy.MinAvailable, wanted); err == nil && serve < min(least, wanted) {
 		return fmt.Errorf("%s is stopped (%s) while only %d of %d serve, min_available is %s",
 			stopped.Id, phrase.Worded(stopped).StopReason, serve, wanted, policy.MinAvailable)

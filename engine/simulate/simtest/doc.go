@@ -29,6 +29,7 @@
 //	drain without an outage, also of one replica, within what the service can spare:
 //	    drain drain_stop_first drain_keeps_min_available drain_nowhere_to_go
 //	    drain_in_a_rollout drain_waits_for_dependencies drain_keeps_max_surge TestMovesKeepAvailability
+//	    drain_stop drain_stop_without_volumes drain_stop_in_a_rollout
 //	global: new nodes, removed nodes, constraints:
 //	    global global_with_constraint global_follows_nodes
 //	rolling update: parallelism, delay, order:
@@ -171,6 +172,7 @@
 //	    volume_of_a_slot_changes_hands
 //	a task never starts on an empty volume if there is data, unless an operator has said so:
 //	    volume_wiped_disk volume_unmounted_disk volume_fresh_host_of_the_same_name volume_adopt
+//	    volume_replica
 //	    volume_abandon TestNeverSilentlyEmpty TestDataSurvivesFaults TestAdviceResolvesWaits
 //	    volume_dropped_before_a_start volume_of_a_former_global_task
 //	    volume_adopt_beside_a_global_service
@@ -185,6 +187,7 @@
 //	    volume_forgotten_after_a_move
 //	volumes move with their tasks; no write is lost, and no task is left stopped:
 //	    volume_move volume_move_of_a_group volume_move_max_stop volume_move_fails volume_move_for_a_release
+//	    volume_move_min_available
 //	    volume_move_stop_has_a_deadline volume_move_fails_after_the_commit TestMoveSurvivesAnyFault
 //	restores and recoveries; a node that returns never gets its task back:
 //	    volume_restore volume_restore_chooses volume_recover volume_recover_of_a_global_service

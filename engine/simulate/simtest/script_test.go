@@ -166,6 +166,8 @@ func (s *session) run(t *testing.T, d *datadriven.TestData) error {
 			switch v := strings.Join(a.Vals, ""); a.Key {
 			case "availability":
 				set.Availability = v
+			case "stop":
+				set.DrainStops = true
 			case "role":
 				set.Role = v
 			default:

@@ -191,7 +191,7 @@ func (s *session) field(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec
 		svc.Routes[0].Tls = v
 	case "drain":
 		svc.Task.Drain = d()
-	case "volume": // NAME or /PATH, each with any of :ro, :shared, :delete
+	case "volume": // NAME or /PATH, each with any of :ro, :shared, :delete, :replica
 		svc.Task.Mounts = nil
 		for _, v := range a.Vals {
 			mount(t, stack, svc, v)

@@ -50,8 +50,8 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 		s.Erase(arg(0), arg(1))
 	case "disk-wipe":
 		s.Erase(arg(0), "")
-	case "move": // VOLUME [NODE] from= max-stop=
-		m := simulate.Move{Volume: volumeID(arg(0)), From: option("from")}
+	case "move": // VOLUME [NODE] from= max-stop= force
+		m := simulate.Move{Volume: volumeID(arg(0)), From: option("from"), Force: d.HasArg("force")}
 		if len(d.CmdArgs) > 1 && d.CmdArgs[1].Vals == nil {
 			m.To = arg(1)
 		}
@@ -64,7 +64,7 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 	case "cancel":
 		return s.Cancel(volumeID(arg(0)))
 	case "volume-rm", "undelete", "purge", "adopt", "abandon": // VOLUME node= generation=
-		r := &api.VolumeRequest{Volume: volumeID(arg(0)), Node: option("node")}
+		r := &api.VolumeRequest{Volume: volumeID(arg(0)), Node: option("node"), Force: d.HasArg("force")}
 		if d.HasArg("generation") {
 			r.Generation = proto.Uint64(uint64(number(t, option("generation"))))
 		}
@@ -125,6 +125,8 @@ func mount(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec, text string
 			m.ReadOnly = true
 		case "shared":
 			m.Shared, declared.Shared = true, true
+		case "replica":
+			declared.Replica = true
 		case "delete":
 			declared.OnRemove = api.OnRemoveDelete
 		default:

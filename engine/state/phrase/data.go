@@ -44,6 +44,9 @@ var (
 	VolumesApart = with4[string, string, string, string]("awaits_volumes_apart",
 		"volume %[1]q is on node %[2]q, but %[3]q is on node %[4]q: "+
 			"bring them together with `orch volume move %[3]s %[2]s`")
+	ReplicaLost = with2[string, string]("awaits_lost_replica",
+		"volume %[1]q is out of reach on node %[2]q: bring that node back, or have the other replicas fill an empty "+
+			"one with `orch volume abandon --replicas --node %[2]s`")
 	// Recoverable adds to a wait for lost data that there is a backup.
 	Recoverable = with2[string, *api.Phrase]("awaits_recoverable_volume",
 		"%[2]s; if the data is gone for good, `orch volume recover %[1]s` brings it back from its backup, "+
@@ -58,7 +61,7 @@ func IsAboutData(p *api.Phrase) bool {
 		VolumeMissing("", ""), VolumeOnRemovedNode("", ""), VolumeOnDownNode("", ""), VolumeUnowned("", ""),
 		VolumeOutdated("", ""), VolumePutBack("", "", ""), VolumeAmbiguous("", ""), VolumeSpread("", ""),
 		VolumesApart("", "", "", ""), AwaitsVolumeOperation(""), UnmanagedMissing("", ""),
-		VolumeFormer("", "", ""), Recoverable("", nil), VolumeUnfilled("", ""),
+		VolumeFormer("", "", ""), Recoverable("", nil), VolumeUnfilled("", ""), ReplicaLost("", ""),
 	}, func(wait *api.Phrase) bool { return wait.Code == p.GetCode() })
 }
 

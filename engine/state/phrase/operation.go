@@ -14,7 +14,7 @@ var (
 	DataReplaced = with1[string]("volume_replaced", "the data of volume %q has moved or was replaced")
 	RecoveredOn  = with2[string, string]("volume_recovered_elsewhere", "volume %q was recovered on node %q")
 	HeldByVolume = with2[string, string]("drain_held_by_volume", "node %[1]q is drained, but volume %[2]q keeps the "+
-		"task there; `orch node drain %[1]s --volumes` moves both")
+		"task there; `orch node drain %[1]s --volumes` moves both, and --stop stops the task")
 )
 
 // What an operation on volumes waits for.

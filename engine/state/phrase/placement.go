@@ -32,6 +32,9 @@ var (
 	IsDrained = with0("is_drained", "is drained", "are drained")
 	IsPaused  = with0("is_paused", "is paused", "are paused")
 
+	IsDrainedToStop = with1[string]("is_drained_to_stop",
+		"is drained until `orch node activate %s`", "are drained until `orch node activate %s`")
+
 	HasNoRuntime     = with1[string]("has_no_runtime", "has no runtime %q", "have no runtime %q")
 	CannotUseRuntime = with2[string, string]("cannot_use_runtime", "can't use runtime %q (%s)")
 	CannotStart      = with0("cannot_start_it", "can't start it")

@@ -26,10 +26,11 @@ type MoveRequest struct {
 	From    string        // id of its node; empty: the only one that has it
 	To      string        // id of a node; empty: the least busy one that fits
 	MaxStop time.Duration // 0: 20 s, or that of the move in progress
+	Force   bool          // don't wait for min_available
 }
 
-// Move starts a move. If that move is in progress already, it only changes its MaxStop; if it is done, nothing. Errors
-// are refusals.
+// Move starts a move. If that move is in progress already, it only changes its MaxStop and Force; if it is done,
+// nothing. Errors are refusals.
 func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 	if err := checkRecorded(v, "move", r.Volume); err != nil {
 		return nil, err
@@ -44,7 +45,7 @@ func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 	op := row.Operation
 	switch {
 	case row.Busy() && op.Kind == api.OperationMove && (r.To == op.Target || r.To == "" && r.From != op.Target):
-		return again(v, op, r.MaxStop), nil
+		return again(v, op, r), nil
 	case row.NodeId == r.To, r.From != "" && row.NodeId != r.From:
 		return &Started{Rows: []*api.Volume{row}}, nil
 	}
@@ -61,7 +62,7 @@ func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 		return nil, cannot("move", r.Volume, err)
 	}
 	started := begin(v, g, &api.VolumeOperation{
-		Id: r.ID, Kind: api.OperationMove, By: r.By, Source: row.NodeId, Target: target.Id,
+		Id: r.ID, Kind: api.OperationMove, By: r.By, Source: row.NodeId, Target: target.Id, Forced: r.Force,
 		MaxStop: durationpb.New(cmp.Or(r.MaxStop, defaultMaxStop)), Deadline: timestamppb.New(now.Add(checkTimeout)),
 	}, now)
 	started.displace(v, now)
@@ -93,12 +94,13 @@ func rowToMove(v state.View, r MoveRequest) (*api.Volume, error) {
 }
 
 // again answers a request for a move that is in progress.
-func again(v state.View, op *api.VolumeOperation, maxStop time.Duration) *Started {
+func again(v state.View, op *api.VolumeOperation, r MoveRequest) *Started {
 	s := &Started{Rows: Rows(v, op.Id)}
-	if maxStop > 0 && maxStop != op.MaxStop.AsDuration() && !op.Halts() && !op.Committed() {
+	maxStop, force := cmp.Or(r.MaxStop, op.MaxStop.AsDuration()), r.Force || op.Forced
+	if (maxStop != op.MaxStop.AsDuration() || force != op.Forced) && !op.Halts() && !op.Committed() {
 		for i, row := range s.Rows {
 			s.Rows[i] = proto.CloneOf(row)
-			s.Rows[i].Operation.MaxStop = durationpb.New(maxStop)
+			s.Rows[i].Operation.MaxStop, s.Rows[i].Operation.Forced = durationpb.New(maxStop), force
 		}
 		s.Change = &api.ChangeVolumes{Put: s.Rows}
 	}

@@ -20,7 +20,7 @@ const (
 	prepareTimeout = 15 * time.Minute
 	receiveTimeout = 48 * time.Hour
 	startTimeout   = 10 * time.Minute
-	waitTimeout    = time.Hour // for a shorter pass or the end of a job
+	waitTimeout    = time.Hour // for a shorter pass, the end of a job or other replicas
 )
 
 // nodePatience is how long a node may be down while the tasks still run. Agents resume their work, except for an
@@ -35,9 +35,14 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 	for _, row := range v.BusyVolumes() {
 		byID[row.Operation.Id] = append(byID[row.Operation.Id], row)
 	}
+	var stopping []string
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
 		r := newRun(v, byID[id], now)
-		if r.advance(); r.changes != nil {
+		r.stopping = stopping
+		if r.advance(); r.op.Halts() {
+			stopping = append(stopping, r.op.Slots...)
+		}
+		if r.changes != nil {
 			commands = append(commands, &api.Command{Kind: &api.Command_Changes{Changes: r.changes}})
 		} else if wake.IsZero() || r.wake.Before(wake) {
 			wake = r.wake
@@ -129,7 +134,7 @@ func (r *run) obstacle() (outcome string, why *api.Phrase) {
 	return "", nil
 }
 
-// stopOrWait stops the tasks, unless one of them has to end by itself first.
+// stopOrWait stops the tasks, unless they have to wait for something.
 func (r *run) stopOrWait() {
 	if why := r.unstoppable(); why != nil {
 		r.await(why)

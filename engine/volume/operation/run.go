@@ -22,6 +22,8 @@ type run struct {
 	kind    volumeop.Kind
 	changes *api.Changes // nil: nothing is due
 	wake    time.Time
+	// stopping has the slots that other operations begin to stop in the same call of Next.
+	stopping []string
 }
 
 func newRun(v state.View, rows []*api.Volume, now time.Time) *run {

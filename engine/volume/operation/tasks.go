@@ -95,7 +95,7 @@ func (r *run) lost() []*api.Task {
 	})
 }
 
-// unstoppable returns what has to end by itself before the tasks are stopped, or nil.
+// unstoppable returns what has to end or to become ready before the tasks are stopped, or nil.
 func (r *run) unstoppable() *api.Phrase {
 	if jobs := r.tasks(func(t *api.Task) bool { return state.Live(t) && t.NodeId != "" && r.isJob(t) }); len(jobs) > 0 {
 		return phrase.AwaitsJob(jobs[0].Id)
@@ -106,7 +106,7 @@ func (r *run) unstoppable() *api.Phrase {
 			return phrase.AwaitsLostTask(t.Id)
 		}
 	}
-	return nil
+	return r.awaitsPeers()
 }
 
 // stopBlockedJobs stops the tasks of jobs that wait on their node for the missing data, and so would never end.

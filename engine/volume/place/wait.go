@@ -133,11 +133,14 @@ func (l *Ledger) nodeProblem(row *api.Volume) *api.Phrase {
 }
 
 // Lost returns the wait for a row whose data is missing or out of reach: why, with the way back from a backup if there
-// is one.
+// is one, and if no peer has newer data.
 func Lost(v state.View, row *api.Volume, why *api.Phrase) *api.Phrase {
 	switch {
 	case row.Busy() && volumeop.Of(row.Operation).Restores && !row.Operation.Committed():
 		return phrase.AwaitsCommit(volumeop.Of(row.Operation).Noun, row.Id)
+	case v.CanRefill(row) && !row.Missing:
+		return phrase.ReplicaLost(row.Id, row.NodeName)
+	case v.CanRefill(row):
 	case v.HasBackup(row.Id):
 		return phrase.Recoverable(row.Id, why)
 	}

@@ -1,0 +1,104 @@
+package manage
+
+import (
+	"fmt"
+	"slices"
+
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
+
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
+	"orch/engine/api"
+)
+
+func volumeAbandon() *cobra.Command {
+	var replicas bool
+	cmd := copyChange{
+		method:   clients.Cluster.AbandonVolume,
+		hasForce: true,
+		question: func(rows []*api.Volume, describe func(*api.Volume) string) (text string) {
+			for _, row := range rows {
+				text += "This gives up the data of " + describe(row) + ".\n"
+			}
+			return text + "Its tasks will start on an empty volume. Abandon it?"
+		},
+		result: abandonedResult,
+	}.command(&cobra.Command{
+		Use: "abandon STACK/VOLUME", Short: "Give up lost data, so that tasks start on an empty volume",
+		Long: `A task waits while its data is missing, or on a node that is down or removed. If
+the data is lost for good, abandon it: the task then starts on a new, empty
+volume. If you have a backup, ` + "`orch volume import`" + ` restores it instead.
+
+With --replicas and --node instead of a volume, it abandons all lost volumes of
+that node that are declared with replica = True. Their services fill them again.
+Without --force, a replica is only abandoned if another one is ready, and if its
+node has been down for 2 minutes.
+
+Asks for confirmation; without a terminal, it needs --yes.`,
+		Example: "  orch volume abandon shop/data\n  orch volume abandon --replicas --node n2",
+	})
+	cmd.Flags().BoolVar(&replicas, "replicas", false, "abandon all lost replicas on --node")
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case !replicas:
+			return volumeArg(cmd, args)
+		case len(args) > 0 || cmd.Flags().Changed("generation") || cmd.Flag("node").Value.String() == "":
+			return cli.Exit(2, "orch: --replicas takes a node and no volume: write --replicas --node NODE")
+		}
+		return nil
+	}
+	abandonOne := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if replicas {
+			return clients.WithCluster(abandonReplicas)(cmd, args)
+		}
+		return abandonOne(cmd, args)
+	}
+	return cmd
+}
+
+func abandonedResult(row *api.Volume) string {
+	return fmt.Sprintf("Volume %s on %s is abandoned: its tasks start on an empty one.", row.Id, row.NodeName)
+}
+
+// abandonReplicas gives up the lost replicas of a node. It changes nothing if the cluster would refuse any of them.
+func abandonReplicas(cmd *cobra.Command, client clients.Cluster, _ []string) error {
+	node := cmd.Flag("node").Value.String()
+	isSet := func(flag string) bool { return cmd.Flag(flag).Value.String() == "true" }
+	list, err := client.ListVolumes(cmd.Context(), connect.NewRequest(&api.ListVolumesRequest{}))
+	if err != nil {
+		return err
+	}
+	lost := slices.DeleteFunc(list.Msg.Volumes, func(v *api.VolumeStatus) bool {
+		return !v.Replica || v.Node != node && v.Row.NodeId != node ||
+			!slices.Contains([]string{api.VolumeUnreachable, api.VolumeStranded, api.VolumeMissing}, v.Condition)
+	})
+	if len(lost) == 0 {
+		return fmt.Errorf("node %q has no lost volume with replica = True; `orch volume ls` shows the volumes", node)
+	}
+	abandon := func(v *api.VolumeStatus, dryRun bool) error {
+		_, err := client.AbandonVolume(cmd.Context(), connect.NewRequest(&api.VolumeRequest{
+			Volume: v.Id, Node: v.Row.NodeId, Generation: &v.Row.Generation, Force: isSet("force"), DryRun: dryRun,
+		}))
+		return err
+	}
+	question := ""
+	for _, v := range lost {
+		if err := abandon(v, true); err != nil {
+			return err
+		}
+		question += "This gives up the data of " + describeCopy(v.Row, nil) + ".\n"
+	}
+	question += "Their services will fill empty volumes from their other replicas. Abandon them?"
+	if err := cli.Confirm(cmd, isSet("yes"), question); err != nil {
+		return err
+	}
+	for _, v := range lost {
+		if err := abandon(v, false); err != nil {
+			return err
+		}
+		fmt.Fprintln(cmd.OutOrStdout(), abandonedResult(v.Row))
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package volume
+
+import (
+	"cmp"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/internal/span"
+)
+
+// replicaPatience is how long a node must have been down before its replicas are given up. The new, empty member has
+// the name of the old one, which may only be cut off, and may hold a lease among its peers until that expires.
+const replicaPatience = 2 * time.Minute
+
+// checkReplaceable returns why a replica shouldn't start empty now, or nil. Other rows pass.
+func checkReplaceable(v state.View, row *api.Volume, now time.Time) error {
+	if !v.IsReplica(row) || row.Unowned || len(v.VolumeUsers(row)) == 0 {
+		return nil
+	}
+	if !v.HasPeer(row) {
+		instead := "bring another replica back first"
+		if v.HasBackup(row.Id) {
+			instead += ", or restore the backup with `orch volume recover " + row.Id + "`"
+		}
+		return refuse(state.InUse, "cannot abandon volume %q: its service has no ready replica to fill it from; %s; "+
+			"--force starts it empty anyway", row.Id, instead)
+	}
+	if down := now.Sub(lostAt(v, row.NodeId)); down < replicaPatience {
+		return refuse(state.InUse, "cannot abandon volume %q yet: node %q has only been down for %s, so its replica "+
+			"may still be running; try again in %s, or pass --force if its host is switched off",
+			row.Id, row.NodeName, span.Format(down.Truncate(time.Second)),
+			span.Format(replicaPatience-down.Truncate(time.Second)))
+	}
+	return nil
+}
+
+// lostAt returns since when a node has been down or removed, or the zero time if it is up or long forgotten.
+func lostAt(v state.View, node string) time.Time {
+	if n := v.Node(node); n.GetStatus() == api.NodeDown {
+		return n.StatusSince.AsTime()
+	}
+	for _, gone := range v.Cluster().GetRemoved() {
+		if gone.Id == node {
+			return cmp.Or(gone.DownSince, gone.At).AsTime()
+		}
+	}
+	return time.Time{}
+}
