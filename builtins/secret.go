@@ -16,6 +16,17 @@ const (
 	secretWords     = " A word may be a secret, or contain its .value."
 )
 
+// rotateKind reads a bool, or a sentence as string.
+var rotateKind = Kind{Name: "bool or string", Stub: "bool | str", read: func(v starlark.Value) (any, error) {
+	if b, ok := v.(starlark.Bool); ok {
+		return bool(b), nil
+	}
+	if s, ok := v.(starlark.String); ok && len(strings.Fields(string(s))) > 1 { // "False" or "30d" is a mistake
+		return textKind.read(v)
+	}
+	return nil, wrong("True, False or a sentence that says what to do instead of rotating", v)
+}}
+
 var secretFunc = &Func{
 	Name: "secret",
 	Doc: "A secret, which tasks receive as an in-memory file, in their environment or in a command.\n" +
@@ -55,6 +66,9 @@ var secretFunc = &Func{
 			Doc: "Permissions of the file. By default every user in the task can read it, but no other user of the " +
 				"host. With 0o400, only the user that the task starts as can."},
 		onChangeParam,
+		{Name: "rotate", Kind: rotateKind, Default: "True",
+			Doc: "With False, orch refuses every change of the value, for example because a database stores it. A " +
+				"sentence does the same, and the refusal prints it: say what to do instead."},
 	},
 	Elsewhere: map[string]string{
 		"value":       secretElsewhere,
@@ -68,6 +82,8 @@ web = service("web", image = "app:2", env = {"DATABASE_URL": "postgres://app:%s@
 		s := &api.SecretSpec{
 			Name: c.objectName(), Generate: int32(c.int("generate")), External: c.bool("external"), Origin: c.origin(),
 		}
+		s.FixedAdvice = get[string](c, "rotate")
+		s.Fixed = !get[bool](c, "rotate")
 		ways := 0
 		for _, p := range []string{"generate", "from_env", "from_file", "encrypted"} {
 			if c.has(p) && c.values[c.indexOf(p)] != nil {

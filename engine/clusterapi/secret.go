@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
 	"orch/engine/state"
 )
 
@@ -31,7 +32,11 @@ func (s *Server) PutSecret(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	if err := cmp.Or(checkOverwrite(v, stack, name, m), mayChangeOwnSecret(ctx, v, stack, name)); err != nil {
+	denied := mayChangeOwnSecret(ctx, v, stack, name)
+	if err := draft.CheckFixed(v, stack, name, value.Digest); err != nil && denied == nil {
+		return nil, s.draftError(err)
+	}
+	if err := cmp.Or(checkOverwrite(v, stack, name, m), denied); err != nil {
 		return nil, err
 	}
 	if stack != "" {
@@ -87,6 +92,9 @@ func (s *Server) RemoveSecret(
 	}
 	if err := mayChangeOwnSecret(ctx, v, stack, name); err != nil {
 		return nil, err
+	}
+	if err := draft.CheckFixed(v, stack, name, ""); err != nil && !isPlaybookSecret(v, stack, name) {
+		return nil, s.draftError(err)
 	}
 	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != ""}
 	remove.Force = remove.Force || isPlaybookSecret(v, stack, name) // no task loses anything

@@ -40,6 +40,9 @@ func (s *Server) RotateSecret(
 	if err != nil {
 		return nil, err
 	}
+	if err := draft.CheckFixed(v, old.Stack, old.Name, value.Digest); err != nil { // also in stacks that it leaves out
+		return nil, s.draftError(err)
+	}
 	if old.External {
 		value.External, value.ConfinedTo = true, holderOf(ctx, v)
 	}

@@ -26,6 +26,7 @@ func (b *Builder) secrets(v state.View, d *Draft) error {
 	for _, g := range slices.Backward(d.given) { // the first one of a name counts
 		given[g.Name] = g
 	}
+	running := runningSecrets(v, stack.Name)
 	for _, sec := range stack.Secrets {
 		where := spec.SecretOwner(stack.Name, sec)
 		value := cmp.Or(own[state.SecretID(where, sec.Name)], v.CurrentSecret(where, sec.Name))
@@ -55,6 +56,9 @@ func (b *Builder) secrets(v state.View, d *Draft) error {
 			d.secrets = append(d.secrets, value)
 		}
 		sec.Digest = value.Digest
+		if err := d.checkKeepsFixed(v, spec.Find(running, sec.Name), sec); err != nil {
+			return err
+		}
 		values[sec.Name] = value
 	}
 	var problems []error
