@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 var resourcesFunc = &Func{
@@ -85,22 +86,30 @@ var dependencyTarget = Kind{Name: "service or job", Stub: "service_ | external_"
 	}}
 
 // dependencyFunc returns the builtin of a condition: started, ready or done.
-func dependencyFunc(condition, doc, example string) *Func {
+func dependencyFunc(condition, doc, example string, more ...Param) *Func {
 	return &Func{
 		Name: condition, Doc: doc, Returns: "dependency",
-		Params: []Param{
+		Params: append([]Param{
 			{Name: "of", Kind: dependencyTarget, Position: true,
 				Doc: `Service or job to wait for. For one in another stack, use external("STACK/NAME").`},
 			{Name: "timeout", Kind: durationKind, Default: `"5m"`, Doc: "How long to wait before failing."},
-		},
+		}, more...),
 		Example: example,
 		build: func(c *call) (starlark.Value, error) {
 			d := &api.Dependency{Condition: condition, Timeout: c.duration("timeout"), Origin: c.origin()}
+			if condition == api.ConditionReady {
+				if d.Role = c.str("role"); c.values[c.indexOf("role")] != nil && !validServiceName(d.Role) {
+					c.errorf("role", wantName, d.Role)
+				}
+			}
 			v := c.made("dependency", condition, d, nil)
 			if s := get[*Service](c, "of"); s != nil {
 				d.Service, v.of = s.spec.Name, s
 				if condition == "done" && !s.isJob() {
 					c.errorf("of", "done() only applies to jobs, and %q is a service; use ready(%[1]s)", s.spec.Name)
+				}
+				if why := spec.LacksRole(s.spec, d.Role); why != "" && !s.bad && !c.bad {
+					c.errorf("role", "%s", why)
 				}
 			} else if x := get[*Value](c, "of"); x != nil {
 				d.Service, v.of = x.name, x
@@ -112,7 +121,9 @@ func dependencyFunc(condition, doc, example string) *Func {
 
 var dependencyFuncs = []*Func{
 	dependencyFunc("started", "Waits until all tasks of a service are running.", `depends_on = [started(db)]`),
-	dependencyFunc("ready", "Waits until all tasks of a service are healthy.", `depends_on = [ready(db)]`),
+	dependencyFunc("ready", "Waits until all tasks of a service are healthy.", `depends_on = [ready(db)]`,
+		Param{Name: "role", Kind: textKind, Default: "None",
+			Doc: `One of the service's roles, such as "primary". Wait only until one healthy task has it.`}),
 	dependencyFunc("done", "Waits until a job has succeeded.", `depends_on = [done(migrate)]`),
 }
 

@@ -262,6 +262,9 @@ func (w *World) to(st *api.TaskStatus, s api.TaskState, message string) *api.Tas
 	case api.TaskState_TASK_STATE_FAILED:
 		st.ExitCode = 1
 	}
+	if s != api.TaskState_TASK_STATE_RUNNING {
+		st.Roles = nil
+	}
 	return st
 }
 

@@ -13,7 +13,7 @@ func (w *World) rouse(deltas []state.Delta) {
 		for _, row := range []any{d.Before, d.After} {
 			switch row := row.(type) {
 			case *api.Task:
-				w.roused[row.GetNodeId()] = true
+				w.roused[row.GetNodeId()], w.electing[row.GetServiceId()] = true, true
 			case *api.BackupRun:
 				w.roused[row.GetNodeId()] = true
 			case *api.Volume:

@@ -47,8 +47,8 @@ func (w *World) settle(lastOp uint64) error {
 			}
 			worked = worked || did
 		}
-		if !worked {
-			return nil
+		if did, err := w.elect(); err != nil || !worked && !did {
+			return err
 		}
 	}
 	return errRestless

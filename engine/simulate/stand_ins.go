@@ -50,6 +50,10 @@ func StandIns(others ...*api.StackSpec) (all []*api.StackSpec) {
 			if svc := s.Services[i]; r.Condition == api.ConditionDone {
 				svc.Mode, svc.Replicas, svc.Job = api.ModeJob, 0, &api.JobPolicy{Completions: 1, Parallelism: 1}
 			}
+			if task := s.Services[i].Task; r.Role != "" && spec.FindRole(task, r.Role) == nil {
+				check := &api.HealthCheck{Type: api.HealthCmd, Command: []string{"stand-in"}}
+				task.Roles = append(task.Roles, &api.Role{Name: r.Role, Check: check})
+			}
 		}
 	}
 	slices.SortFunc(all, func(a, b *api.StackSpec) int { return strings.Compare(a.Name, b.Name) })

@@ -59,9 +59,11 @@ type World struct {
 	agents   map[string]*agent // by node id
 	flawless bool              // nothing fails
 	roused   map[string]bool   // nodes whose tasks have changed since their agents looked
+	electing map[string]bool   // services whose tasks have changed since their roles were given out
 	holds    map[string]api.TaskState
 	broken   map[string]broken
-	faults   map[string]string // by node id
+	faults   map[string]string      // by node id
+	roles    map[[2]string][]string // see SetRole: slots, by service and role
 	wake     time.Time
 	removed  map[string]bool // ids of nodes; the cluster forgets them after a while
 
@@ -101,6 +103,7 @@ func empty(now time.Time) *World {
 		State: state.New(), Now: now, agents: map[string]*agent{}, roused: map[string]bool{},
 		holds: map[string]api.TaskState{}, broken: map[string]broken{}, faults: map[string]string{},
 		Data: map[string]Data{}, disks: map[string]*disk{},
+		roles: map[[2]string][]string{}, electing: map[string]bool{},
 	}
 }
 

@@ -19,6 +19,7 @@ type Reference struct {
 	Service   string // that uses it: a name in its stack
 	To        string // STACK/SERVICE
 	Condition string // that the service waits for; "": it reads the address of To
+	Role      string // that it waits for, with Condition
 	Port      uint32 // whose address it reads; 0: only the host's name
 	Auth      bool   // instead, nodes connect to the port for the forward_auth of a route
 	Origin    string
@@ -32,7 +33,8 @@ func References(s *api.StackSpec) []Reference {
 		first := len(all)
 		add := func(r Reference) {
 			same := func(o Reference) bool {
-				return o.To == r.To && o.Condition == r.Condition && o.Port == r.Port && o.Auth == r.Auth
+				return o.To == r.To && o.Condition == r.Condition && o.Role == r.Role && o.Port == r.Port &&
+					o.Auth == r.Auth
 			}
 			if Elsewhere(r.To) && !slices.ContainsFunc(all[first:], same) {
 				r.Service = svc.Name
@@ -40,7 +42,7 @@ func References(s *api.StackSpec) []Reference {
 			}
 		}
 		for _, d := range svc.DependsOn {
-			add(Reference{To: d.Service, Condition: d.Condition, Origin: firstOf(d.Origin, svc.Origin)})
+			add(Reference{To: d.Service, Condition: d.Condition, Role: d.Role, Origin: firstOf(d.Origin, svc.Origin)})
 		}
 		for _, r := range svc.Routes {
 			if a := r.ForwardAuth; a != nil {

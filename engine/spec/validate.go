@@ -212,6 +212,11 @@ func (v *validator) service(s *api.ServiceSpec) {
 		case d.Condition == api.ConditionDone && on.Mode != api.ModeJob:
 			v.problem(firstOf(d.Origin, s.Origin), "service %q waits until %q is done, but that is not a job",
 				s.Name, d.Service)
+		case LacksRole(on, d.Role) != "":
+			v.problem(firstOf(d.Origin, s.Origin), "service %q waits for a role, but %s", s.Name, LacksRole(on, d.Role))
+		}
+		if d.Role != "" && d.Condition != api.ConditionReady {
+			v.problem(firstOf(d.Origin, s.Origin), "service %q can only wait for a role with ready()", s.Name)
 		}
 		if on.GetJob().GetOnDemand() {
 			v.problem(firstOf(d.Origin, s.Origin), "service %q waits for job %q, which runs only when a rollout "+

@@ -127,6 +127,8 @@ func printReferences(out io.Writer, s *api.StackSpec) {
 	for _, r := range spec.References(s) {
 		text := r.Service + " reads its address"
 		switch {
+		case r.Role != "":
+			text = fmt.Sprintf("%s waits until a task with the role %s is ready", r.Service, r.Role)
 		case r.Condition != "":
 			text = fmt.Sprintf("%s waits until it is %s", r.Service, r.Condition)
 		case r.Auth:

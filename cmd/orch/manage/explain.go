@@ -84,7 +84,11 @@ func printExplanation(out io.Writer, e *api.Explanation) error {
 			if d.Missing != "" {
 				met = "no: " + d.Missing
 			}
-			columns.Row("  "+d.Service, d.Condition, met)
+			condition := d.Condition
+			if d.Role != "" {
+				condition += " as " + d.Role
+			}
+			columns.Row("  "+d.Service, condition, met)
 		}
 		if err := columns.Flush(); err != nil {
 			return err

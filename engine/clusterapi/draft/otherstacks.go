@@ -60,6 +60,8 @@ func (all declarations) lacks(from string, r spec.Reference) string {
 		return fmt.Sprintf("stack %q has no service %q; it has %s", stack, name, strings.Join(names, ", "))
 	case r.Condition == api.ConditionDone && !isJob:
 		return "done() only applies to jobs, and it is a service: use ready()"
+	case spec.LacksRole(to, r.Role) != "":
+		return spec.LacksRole(to, r.Role)
 	case r.Condition != "" && to.GetJob().GetOnDemand():
 		return "it is a job that runs only when a rollout runs it"
 	case r.Condition == "" && isJob:

@@ -19,7 +19,7 @@ func (s *service) lacks(d *api.Dependency, first bool) *api.Phrase {
 	if s.ready == nil {
 		s.ready = map[string]*api.Phrase{}
 	}
-	key := fmt.Sprint(d.Service, d.Condition, first)
+	key := fmt.Sprint(d.Service, "/", d.Condition, "/", d.Role, first)
 	lack, known := s.ready[key]
 	if !known {
 		lack = s.dependency(d, first)
@@ -50,6 +50,9 @@ func (s *service) dependency(d *api.Dependency, first bool) *api.Phrase {
 	first = first && !(own.GetPlain() && own.Outcome == "")
 	// The bad version may be what keeps the other service from being ready.
 	needsOnlyStart := d.Condition == api.ConditionStarted || state.IsRushingBack(own) && other.StableSpec != nil
+	if d.Role != "" && !needsOnlyStart {
+		return s.roleLacks(d, other)
+	}
 	if !first || other.Spec.Autoscale != nil { // a count that rises under load must not hold up its clients
 		want = min(want, 1)
 	}
@@ -97,6 +100,27 @@ func (s *service) dependency(d *api.Dependency, first bool) *api.Phrase {
 		return phrase.DependencyPartly(have, want, why)
 	}
 	return why
+}
+
+// roleLacks returns why no ready task of another service has the role that a dependency names, or nil if one does.
+func (s *service) roleLacks(d *api.Dependency, other *api.Service) (why *api.Phrase) {
+	isSingle := spec.FindRole(other.Spec.Task, d.Role).GetSingle()
+	for _, t := range s.view.RoleHolders(other.Id, d.Role) {
+		switch slot, n := d.Service+strings.TrimPrefix(t.SlotId, other.Id), s.node(t.NodeId); {
+		case n.GetStatus() == api.NodeDown:
+			why = cmp.Or(why, phrase.SlotOnDownNode(slot, n.Name))
+		case !s.serving(t):
+			why = cmp.Or(why, phrase.RoleUnready(slot, d.Role))
+		case !s.isReported(t):
+			why = cmp.Or(why, phrase.SlotUnreported(slot, n.GetName()))
+		default:
+			return nil
+		}
+		if isSingle { // the others get no traffic
+			break
+		}
+	}
+	return cmp.Or(why, phrase.RoleVacant(d.Role))
 }
 
 // completedSlots returns how many slots of a service have run their version to its end, and the id of the first.
@@ -160,7 +184,7 @@ func Dependencies(v state.View, svc *api.Service, now time.Time) []*api.Dependen
 	var all []*api.DependencyStatus
 	for _, d := range svc.Spec.DependsOn {
 		all = append(all, &api.DependencyStatus{
-			Service: d.Service, Condition: d.Condition, Missing: phrase.Text(s.lacks(d, true)),
+			Service: d.Service, Condition: d.Condition, Role: d.Role, Missing: phrase.Text(s.lacks(d, true)),
 		})
 	}
 	return all

@@ -36,7 +36,7 @@ func (s *service) sleepsBehind(job *api.Service, seen map[string]bool) (lack *ap
 		case other.Spec.Mode == api.ModeJob:
 			lack = s.sleepsBehind(other, seen)
 		case other.Spec.Autoscale != nil && other.Spec.Autoscale.Min == 0:
-			on := &api.Dependency{Service: other.Id, Condition: d.Condition}
+			on := &api.Dependency{Service: other.Id, Condition: d.Condition, Role: d.Role}
 			if other.Stack == s.svc.Stack {
 				on.Service = other.Name
 			}

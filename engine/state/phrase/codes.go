@@ -64,6 +64,9 @@ var (
 	DependencyHasNoTask = with0("dependency_has_no_task", "it has no task yet")
 	DependencyPartly    = with3[int, int, *api.Phrase]("dependency_partly_met", "%s of %s so far, %s")
 
+	RoleVacant  = with1[string]("role_vacant", "no task has the role %q")
+	RoleUnready = with2[string, string]("role_unready", "%s has the role %q, but isn't ready")
+
 	JobNotRun    = with0("job_not_run", "it hasn't run yet")
 	JobFailed    = with0("job_failed", "it failed")
 	JobCancelled = with0("job_cancelled", "it was cancelled")

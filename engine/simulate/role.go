@@ -1,0 +1,82 @@
+package simulate
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// Simulated programs elect as real ones do: a single role stays with its task for as long as that can be reached and
+// runs, and then goes to the first task that does. Other roles go to each task, as nothing says which ones have them.
+
+// elect reports the roles of the tasks that have gained or lost one, in the services whose tasks have changed.
+func (w *World) elect() (worked bool, err error) {
+	v := w.State.View()
+	var reports []*api.ReportStatus
+	for _, id := range sortedKeys(w.electing) {
+		if delete(w.electing, id); len(v.Service(id).GetRoles()) == 0 {
+			continue
+		}
+		tasks := slices.DeleteFunc(v.TasksOf(id), func(t *api.Task) bool {
+			a := w.agents[t.NodeId]
+			return a == nil || a.down || !state.Wanted(t) || t.Status.GetState() != api.TaskState_TASK_STATE_RUNNING
+		})
+		for _, t := range tasks {
+			roles := w.rolesOf(v, t, tasks)
+			if slices.Equal(roles, t.Status.Roles) {
+				continue
+			}
+			st := proto.CloneOf(t.Status)
+			st.TaskId, st.Roles = t.Id, roles
+			if local := w.agents[t.NodeId].local[t.Id]; local != nil {
+				local.Roles = roles
+			}
+			reports = append(reports, &api.ReportStatus{NodeId: t.NodeId, Statuses: []*api.TaskStatus{st}})
+		}
+	}
+	if len(reports) == 0 {
+		return false, nil
+	}
+	_, err = w.Propose(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{Reports: reports}}})
+	return true, err
+}
+
+// rolesOf returns the roles that t, one of the running tasks of its service, should have.
+func (w *World) rolesOf(v state.View, t *api.Task, running []*api.Task) (roles []string) {
+	for _, r := range v.Version(t.ServiceId, t.Version).GetTask().GetRoles() {
+		has := !r.Single || elected(v, r.Name, running) == t
+		if slots, isSet := w.roles[[2]string{t.ServiceId, r.Name}]; isSet {
+			has = slices.Contains(slots, t.SlotId)
+		}
+		if has {
+			roles = append(roles, r.Name)
+		}
+	}
+	return roles
+}
+
+// elected returns the running task that should have a single role, or nil.
+func elected(v state.View, role string, running []*api.Task) (found *api.Task) {
+	for _, t := range running {
+		declared := spec.FindRole(v.Version(t.ServiceId, t.Version).GetTask(), role)
+		if declared != nil && (found == nil || t.RoleSince[role] > found.RoleSince[role]) {
+			found = t
+		}
+	}
+	return found
+}
+
+// SetRole gives a role of a service to the tasks in these slots and no others, until ElectRole.
+func (w *World) SetRole(service, role string, slots ...string) {
+	w.roles[[2]string{service, role}], w.electing[service] = slots, true
+}
+
+// ElectRole ends a SetRole.
+func (w *World) ElectRole(service, role string) {
+	delete(w.roles, [2]string{service, role})
+	w.electing[service] = true
+}

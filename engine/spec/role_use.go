@@ -1,0 +1,34 @@
+package spec
+
+import (
+	"fmt"
+	"strings"
+
+	"orch/engine/api"
+)
+
+// FindRole returns the role of a task with that name, or nil.
+func FindRole(t *api.TaskSpec, name string) *api.Role {
+	for _, r := range t.GetRoles() {
+		if r.Name == name {
+			return r
+		}
+	}
+	return nil
+}
+
+// LacksRole says that a service doesn't declare a role, and which ones it does. It returns "" if the service has the
+// role, or if role is empty.
+func LacksRole(s *api.ServiceSpec, role string) string {
+	var names []string
+	for _, r := range s.GetTask().GetRoles() {
+		names = append(names, r.Name)
+	}
+	switch {
+	case role == "" || FindRole(s.GetTask(), role) != nil:
+		return ""
+	case names == nil:
+		return fmt.Sprintf("%q has no role %q, because it declares no roles", s.GetName(), role)
+	}
+	return fmt.Sprintf("%q has no role %q; it declares %s", s.GetName(), role, strings.Join(names, ", "))
+}
