@@ -89,6 +89,7 @@ var rMethods = []method{
 	{slotsFunc, func(p *Replay, c *call) (starlark.Value, error) { return p.listSlots(c) }},
 	{batchesFunc, func(p *Replay, c *call) (starlark.Value, error) { return p.batches(c) }},
 	{groupsFunc, func(p *Replay, c *call) (starlark.Value, error) { return p.slotsBy(c) }},
+	{holdersFunc, (*Replay).holders},
 	op(&Func{
 		Name: "r.replace",
 		Doc: "Replaces the tasks in the given slots with tasks of the new version.\n" +

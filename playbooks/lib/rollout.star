@@ -20,6 +20,8 @@ def rolling(
         on_failure = "rollback"):
     """Replaces the tasks in batches. This is the default strategy.
 
+    Tasks that have a role with single = True come last.
+
     Args:
       r: the rollout; see `orch doc r`.
       parallelism: how many tasks to replace at a time, such as 2 or "25%".
@@ -31,10 +33,13 @@ def rolling(
     """
     failures_left = int(max_failure_ratio * r.replicas + 1e-9)  # 0.29 * 100 is just below 29
     last_failure = None
-    for i, batch in enumerate(r.batches(parallelism)):
+    batches = r.batches(parallelism)
+    for i in range(_most_batches(r, batches)):
+        if not batches:
+            break
         if i > 0 and time.parse_duration(delay):
             r.pause(delay)
-        replaced = _replace(r, batch, order, monitor, max_failed = max(failures_left, 0))
+        replaced = _replace(r, _take_batch(r, batches), order, monitor, max_failed = max(failures_left, 0))
         failures_left -= len(replaced.failed)
         if replaced.ok:
             continue
@@ -188,10 +193,13 @@ def one_zone_at_a_time(
     first_zones, other_zones, error = _split_groups(r, key, first)
     if error:
         return r.fail("rollback", error)
-    for i, zone in enumerate(first_zones + other_zones):
+    zones = first_zones + other_zones
+    for i in range(_most_batches(r, zones)):
+        if not zones:
+            break
         if i > 0 and time.parse_duration(delay):
             r.pause(delay)
-        replaced = _replace(r, zone, order, monitor)
+        replaced = _replace(r, _take_batch(r, zones), order, monitor)
         if not replaced.ok:
             return r.fail("rollback", replaced.reason)
         if check:
@@ -234,10 +242,9 @@ def rings(
     if hours:
         r.pause("0s", during = hours)
     for ring in first_rings + [last_ring]:
-        for batch in r.batches(parallelism, slots = ring):
-            replaced = _replace(r, batch, order, monitor, hours = hours)
-            if not replaced.ok:
-                return r.fail("rollback", replaced.reason)
+        failure = _replace_in_batches(r, ring, parallelism, order, monitor, hours)
+        if failure:
+            return r.fail("rollback", failure.reason)
         healthy = r.wait_healthy(ring, min_healthy = bake, during = hours)
         if not healthy.ok:
             return r.fail("rollback", healthy.reason)
@@ -267,16 +274,42 @@ def _replace(r, slots, order, monitor, max_failed = 0, hours = None):
         return replaced
     return r.wait_healthy(slots, min_healthy = monitor, max_failed = max_failed, during = hours)
 
+def _replace_in_batches(r, slots, parallelism, order, monitor, hours):
+    """Replaces the tasks in the slots batch by batch. Returns the result of the batch that failed, or None."""
+    batches = r.batches(parallelism, slots = slots)
+    for _ in range(_most_batches(r, batches)):
+        if not batches:
+            break
+        replaced = _replace(r, _take_batch(r, batches), order, monitor, hours = hours)
+        if not replaced.ok:
+            return replaced
+    return None
+
+def _take_batch(r, batches):
+    """Removes the next batch from the list and returns it. Slots that have a single role now stay until the end."""
+    holders = r.holders()
+    for i in range(len(batches) if holders else 0):
+        others = [slot for slot in batches[i] if slot not in holders]
+        if others:
+            batches[i] = [slot for slot in batches[i] if slot in holders]
+            if not batches[i]:
+                batches.pop(i)
+            return others
+    return batches.pop(0)
+
+def _most_batches(r, batches):
+    """Returns how often _take_batch may have to be called until the list is empty."""
+    return len(batches) + r.replicas
+
 def _finish_canary(r, parallelism, order, monitor, hours):
     """Keeps the canaries, replaces the remaining tasks in batches, and ends the rollout."""
     adopted = r.adopt("canary")
     if not adopted.ok:
         return r.fail("rollback", adopted.reason)
     remaining = [slot for slot in r.slots() if slot not in adopted.slots]
-    for batch in r.batches(parallelism, slots = remaining):
-        replaced = _replace(r, batch, order, monitor, hours = hours)
-        if not replaced.ok:
-            return r.fail("rollback", replaced.reason)
+    failure = _replace_in_batches(r, remaining, parallelism, order, monitor, hours)
+    if failure:
+        return r.fail("rollback", failure.reason)
     return r.succeed()
 
 def _split_groups(r, key, first):

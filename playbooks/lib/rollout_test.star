@@ -44,6 +44,17 @@ def test_rolling_replaces_one_after_the_other(t):
     t.eq(replaced(s), [["web.1"], ["web.2"], ["web.3"], ["web.4"]])
     t.eq(s.duration, 40)  # each was watched for the monitor's 10s
 
+def test_the_holder_of_a_single_role_comes_last(t):
+    for strategy, how, want in [
+        ("rolling", {}, [["web.2"], ["web.3"], ["web.4"], ["web.1"]]),
+        ("rolling", {"parallelism": 2}, [["web.2"], ["web.3", "web.4"], ["web.1"]]),
+        ("canary", {}, [["web.2"], ["web.3"], ["web.1"]]),
+        ("one_zone_at_a_time", {}, [["web.3"], ["web.2", "web.4"], ["web.1"]]),
+    ]:
+        s = survives(t, strategy, how, more = {"roles": True})
+        succeeds(t, s)
+        t.eq(replaced(s), want)
+
 def test_rolling_starts_the_new_task_first(t):
     s = play(t, "rolling")
     t.eq((s.max_unavailable("web"), s.max_surge("web")), (0, 1))

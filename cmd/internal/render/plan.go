@@ -233,7 +233,8 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 		}
 		text = withReason(shortLine(text), shortLine(note))
 		switch {
-		case op.Kind == api.OpBegin, op.Kind == api.OpSucceed && r.Outcome == api.OutcomeSucceeded:
+		case op.Kind == api.OpBegin, op.Kind == api.OpHolders,
+			op.Kind == api.OpSucceed && r.Outcome == api.OutcomeSucceeded:
 			continue
 		case op.Kind == api.OpWaitHealthy && len(lines) > 0:
 			if op.Duration.AsDuration() > 0 {

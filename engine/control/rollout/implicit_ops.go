@@ -63,20 +63,18 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 		return &api.Op{Kind: api.OpFail, Policy: s.onFailure(), Reason: last.Reason, Engine: true}
 	}
 	if rest := s.remaining(); len(rest) > 0 {
-		order := s.r.Policy.GetOrder()
-		if order == "" {
-			order = "start-first"
+		if others := s.withoutHolders(rest); len(others) > 0 {
+			rest = others
+		} else if op := s.awaitUpdated(journal); op != nil {
+			return op
 		}
+		order := cmp.Or(s.r.Policy.GetOrder(), api.OrderStartFirst)
 		return &api.Op{Kind: api.OpReplace, Slots: ids(rest), Order: order, Engine: true}
 	}
 	if len(s.surge) > 0 {
 		return &api.Op{Kind: api.OpDrop, Group: s.surge[0].Group, Engine: true}
 	}
-	if unseen := unwaited(ids(s.slots), journal); len(unseen) > 0 {
-		op := &api.Op{Kind: api.OpWaitHealthy, Slots: unseen, Duration: s.r.Policy.GetMonitor(), Engine: true}
-		if op.Duration == nil {
-			op.Duration = durationpb.New(0)
-		}
+	if op := s.awaitUpdated(journal); op != nil {
 		return op
 	}
 	if op := s.confirm(journal); op != nil && s.r.Hurried {
@@ -86,6 +84,17 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 		return op
 	}
 	return succeed
+}
+
+// awaitUpdated returns a wait for the slots of the target version that no op has waited for, or nil.
+func (s *step) awaitUpdated(journal []*api.Op) *api.Op {
+	updated := slices.DeleteFunc(slices.Clone(s.slots), func(slot *api.Slot) bool { return slot.Version != s.target() })
+	unseen := unwaited(ids(updated), journal)
+	if len(unseen) == 0 {
+		return nil
+	}
+	monitor := cmp.Or(s.r.Policy.GetMonitor(), durationpb.New(0))
+	return &api.Op{Kind: api.OpWaitHealthy, Slots: unseen, Duration: monitor, Engine: true}
 }
 
 // unwaited returns the slots that no wait of the journal covers, or that were replaced after it.

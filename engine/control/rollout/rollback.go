@@ -14,7 +14,8 @@ import (
 const beginsRollback = "rollback"
 
 // rollback returns the next op that brings slots back to a version: first, all at once, those that lose nothing by it;
-// then the rest in the policy's batches. Tasks of that version that still run are used again.
+// then the rest in the policy's batches, the holders of single roles last. Tasks of that version that still run are
+// used again.
 func (s *step) rollback(journal []*api.Op) *api.Op {
 	policy := s.rollbackPolicy()
 	done := journal[rollbackStart(journal):]
@@ -43,6 +44,9 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 		size, err := spec.BatchSize(policy.Parallelism, len(s.slots))
 		if err != nil {
 			size = 1
+		}
+		if others := s.withoutHolders(remaining); len(others) > 0 {
+			remaining = others
 		}
 		batch = remaining[:min(size, len(remaining))]
 	}

@@ -174,6 +174,9 @@ func (s *step) adopt(op *api.Op) {
 			}
 			return state.CompareSlots(b.Key, a.Key)
 		})
+		old = slices.Concat(s.withoutHolders(old), slices.DeleteFunc(old, func(slot *api.Slot) bool {
+			return !s.holds(slot, "")
+		}))
 		surplus := len(s.slots) + len(group) - int(state.Replicas(s.svc))
 		old = old[:max(min(surplus, len(old)), 0)]
 	}

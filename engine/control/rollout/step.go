@@ -305,6 +305,8 @@ func (s *step) begin(op *api.Op) {
 		s.adopt(op)
 	case api.OpDrop:
 		s.drop(op)
+	case api.OpHolders:
+		s.findHolders(op)
 	case api.OpWaitHealthy:
 		if op.Group != "" {
 			for _, slot := range s.groupOf(op.Group) {

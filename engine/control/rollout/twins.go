@@ -66,13 +66,16 @@ func (s *step) whyNotBeside() string {
 }
 
 // byFitness returns the slots in the order in which they get twins: first those that have yet to be updated, and among
-// them those whose nodes take new tasks.
+// them those whose nodes take new tasks, and then those without a single role.
 func (s *step) byFitness() []*api.Slot {
 	rank := func(slot *api.Slot) (n int) {
 		if slot.Version == s.target() {
-			n += 2
+			n += 4
 		}
 		if !takesTasks(s.view.Node(slot.NodeId)) {
+			n += 2
+		}
+		if s.holds(slot, "") {
 			n++
 		}
 		return n

@@ -115,7 +115,7 @@ func drawOp(t *rapid.T, n int) *api.Op {
 	during := rapid.SampledFrom([]string{"", "", "Tue 12:00-13:00", "nonsense"}).Draw(t, "during")
 	kinds := []string{
 		"replace", "replace", "surge", "surge", "adopt", "drop", "wait_healthy", "wait_healthy", "pause",
-		"wait_signal", "event", "fail",
+		"wait_signal", "event", "holders", "fail",
 	}
 	switch kind := rapid.SampledFrom(kinds).Draw(t, "kind"); kind {
 	case "replace":

@@ -1,6 +1,8 @@
 package simtest
 
 import (
+	"slices"
+
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/simulate"
@@ -35,14 +37,23 @@ func (Rolling) Next(q rollout.Question) (*api.Op, error) {
 		onFailure = "rollback"
 	}
 	allowed := p.GetMaxFailureRatio() * float64(len(begin.Slots))
-	for i := 0; i < len(begin.Slots); i += size {
-		batch := begin.Slots[i:min(i+size, len(begin.Slots))]
+	roles := slices.Concat(q.Rollout.From.GetTask().GetRoles(), q.Rollout.To.GetTask().GetRoles())
+	batches := slices.Collect(slices.Chunk(begin.Slots, max(size, 1)))
+	for i := 0; len(batches) > 0; i++ {
 		if i > 0 && p.GetDelay().AsDuration() > 0 {
 			if at == len(q.Journal) {
 				return &api.Op{Kind: api.OpPause, Duration: p.GetDelay()}, nil
 			}
 			at++
 		}
+		var batch, holders []string
+		if slices.ContainsFunc(roles, (*api.Role).GetSingle) {
+			if at == len(q.Journal) {
+				return &api.Op{Kind: api.OpHolders}, nil
+			}
+			holders, at = q.Journal[at].Slots, at+1
+		}
+		batch, batches = takeBatch(batches, holders)
 		if at == len(q.Journal) {
 			return &api.Op{Kind: api.OpReplace, Slots: batch, Order: order}, nil
 		}
@@ -64,4 +75,22 @@ func (Rolling) Next(q rollout.Question) (*api.Op, error) {
 		return &api.Op{Kind: api.OpFail, Policy: api.OnFailureContinue, Reason: why}, nil
 	}
 	return &api.Op{Kind: api.OpSucceed}, nil
+}
+
+// takeBatch returns the next batch and the remaining ones, in which holders stay until the end.
+func takeBatch(batches [][]string, holders []string) (batch []string, rest [][]string) {
+	for i := 0; i < len(batches) && len(holders) > 0; i++ {
+		var kept []string
+		for _, slot := range batches[i] {
+			if slices.Contains(holders, slot) {
+				kept = append(kept, slot)
+			} else {
+				batch = append(batch, slot)
+			}
+		}
+		if batches[i] = kept; batch != nil {
+			return batch, slices.DeleteFunc(batches, func(b []string) bool { return b == nil })
+		}
+	}
+	return batches[0], batches[1:]
 }

@@ -344,6 +344,14 @@ func (s *session) run(t *testing.T, d *datadriven.TestData) error {
 		if !s.SetReady(s.newest(id(0)), d.Cmd == "ready") {
 			return fmt.Errorf("%s isn't running", id(0))
 		}
+	case "role": // SERVICE ROLE [SLOT...]
+		var slots []string
+		for i := 2; i < len(d.CmdArgs); i++ {
+			slots = append(slots, id(i))
+		}
+		s.SetRole(id(0), arg(1), slots...)
+	case "elect": // SERVICE ROLE
+		s.ElectRole(id(0), arg(1))
 	case "kill-leader":
 		if err := s.KillLeader(); err != nil {
 			return err

@@ -214,6 +214,15 @@ func (s *session) field(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec
 			stack.Networks = slices.DeleteFunc(stack.Networks, func(o *api.NetworkSpec) bool { return o.Name == name })
 			stack.Networks = append(stack.Networks, n)
 		}
+	case "roles": // NAME or NAME:single
+		svc.Task.Roles = nil
+		for _, text := range a.Vals {
+			name, isSingle := strings.CutSuffix(text, ":single")
+			check := &api.HealthCheck{Type: api.HealthCmd, Command: []string{"is", name}}
+			svc.Task.Roles = append(svc.Task.Roles, &api.Role{Name: name, Check: check, Single: isSingle})
+		}
+	case "needs-role": // after depends
+		svc.DependsOn[0].Role = v
 	case "depends":
 		svc.DependsOn = nil
 		for _, dep := range a.Vals {

@@ -41,6 +41,7 @@ strategies = dict(
 
 mode = param("mode", default = "replicated", doc = "replicated or global")
 replicas = param("replicas", default = 4, doc = "number of tasks, if it is replicated")
+roles = param("roles", default = False, doc = "whether the service has a single role")
 strategy = param("strategy", default = "rolling", choices = strategies.keys(), doc = "name of the strategy")
 
 web = service(
@@ -48,6 +49,7 @@ web = service(
     image = "web:2",
     mode = mode,
     replicas = replicas if mode == "replicated" else None,
+    roles = {"primary": role(health.tcp(80), single = True)} if roles else {},
     spread = ["node.labels.zone"],
     update = rollout(
         strategy = strategies[strategy],
