@@ -12,6 +12,7 @@ func Summarize(t *Task, node, image string) *TaskSummary {
 		Id: t.Id, State: StateName(status.GetState()), Ready: status.GetReady(), Node: node, Image: image,
 		Since: cmp.Or(t.Wait.GetSince(), status.GetStateSince()), Reason: TaskReason(t), Deadline: t.Wait.GetDeadline(),
 		Version: t.Version, Address: status.GetAddress(), RuntimeId: id[:min(len(id), 12)],
+		Roles: status.GetRoles(),
 	}
 	if t.Unreachable {
 		s.State = "unreachable"

@@ -32,17 +32,20 @@ func (s *Server) ListTasks(
 	}
 	out := &api.ListTasksResponse{NodeNames: map[string]string{}, Images: map[string]string{}}
 	nodeOf, images := v.NodeFinder(), map[[2]string]string{} // by service and version
-	notes := notesOf(v, selectedVolumes(v, r.Msg, only))
+	notes, hasRoles := notesOf(v, selectedVolumes(v, r.Msg, only)), map[string]bool{}
 	for _, t := range selected(v, r.Msg, only) {
 		image, known := images[[2]string{t.ServiceId, t.Version}]
 		if !known {
 			image = v.Version(t.ServiceId, t.Version).GetTask().GetImage()
 			images[[2]string{t.ServiceId, t.Version}] = image
+			hasRoles[t.ServiceId] = len(v.Service(t.ServiceId).GetRoles()) > 0
 		}
 		n := nodeOf(t.NodeId)
 		t = status.Known(t, n)
 		if t = notes.worded(t, runtimeNote(v, t, n)); r.Msg.Summaries {
-			out.Summaries = append(out.Summaries, api.Summarize(t, n.GetName(), spec.ShortImage(image)))
+			summary := api.Summarize(t, n.GetName(), spec.ShortImage(image))
+			summary.HasRoles = hasRoles[t.ServiceId]
+			out.Summaries = append(out.Summaries, summary)
 		} else if out.Tasks = append(out.Tasks, t); image != "" {
 			out.Images[t.Id] = image
 		}

@@ -30,6 +30,8 @@ const (
 	CodeServiceOnOneNode
 	CodeServiceConflict // another running stack has one of its ports or routes
 	CodeServiceWarning
+	CodeRoleVacant  // no task has one of its roles
+	CodeRoleShared  // several tasks have one of its single roles
 	CodeAuthStopped // the forward_auth service of one of its routes is stopped
 
 	CodeVolumeUnusable

@@ -64,6 +64,7 @@ func (p *clusterStatus) examineStack(s *api.StackStatus, add func(Finding)) {
 	}
 	for _, svc := range s.Services {
 		p.examineService(s, svc, hasFailed, add)
+		p.examineRoles(s, svc, add)
 	}
 }
 

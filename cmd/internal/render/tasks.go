@@ -26,10 +26,10 @@ func PrintTasks(cmd *cobra.Command, client clients.Cluster, request *api.ListTas
 		slices.SortFunc(r.Msg.Tasks, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })
 		return cli.PrintMessages(cmd, r.Msg.Tasks)
 	}
-	return taskTable(r.Msg).Print(cmd, output)
+	return taskTable(r.Msg, output).Print(cmd, output)
 }
 
-func taskTable(r *api.ListTasksResponse) *cli.Table {
+func taskTable(r *api.ListTasksResponse, output string) *cli.Table {
 	all := r.Summaries
 	for _, t := range r.Tasks { // from an older engine
 		all = append(all, api.Summarize(t, r.NodeNames[t.NodeId], spec.Tag(r.Images[t.Id])))
@@ -38,16 +38,26 @@ func taskTable(r *api.ListTasksResponse) *cli.Table {
 	t := &cli.Table{Wide: 7, Header: []string{
 		"TASK", "STATE", "READY", "NODE", "IMAGE", "FOR", "WHY", "UNTIL", "VERSION", "ADDRESS", "RUNTIME ID",
 	}}
+	// ROLE is the last column that is shown, so that the others keep their positions.
+	withRole := func(_ string, cells ...string) []string { return cells }
+	if slices.ContainsFunc(all, (*api.TaskSummary).GetHasRoles) {
+		at := len(t.Header)
+		if output != "wide" {
+			at, t.Wide = t.Wide, t.Wide+1
+		}
+		withRole = func(role string, cells ...string) []string { return slices.Insert(cells, at, role) }
+	}
+	t.Header = withRole("ROLE", t.Header...)
 	for _, s := range all {
 		until := ""
 		if s.Deadline != nil {
 			until = s.Deadline.AsTime().Local().Format("15:04:05")
 		}
-		t.Add(s.Id, s.State, yesNo[s.Ready], s.Node, s.Image, cli.Ago(s.Since), s.Reason, until, s.Version, s.Address,
-			s.RuntimeId)
+		t.Add(withRole(strings.Join(s.Roles, ","), s.Id, s.State, yesNo[s.Ready], s.Node, s.Image, cli.Ago(s.Since),
+			s.Reason, until, s.Version, s.Address, s.RuntimeId)...)
 		for _, side := range s.Sidecars {
-			t.Add("  "+side.Name, api.StateName(side.State), yesNo[side.Ready], "", "", cli.Ago(side.StateSince),
-				sidecarReason(side), "", "", "", cli.ShortID(side.RuntimeId))
+			t.Add(withRole("", "  "+side.Name, api.StateName(side.State), yesNo[side.Ready], "", "",
+				cli.Ago(side.StateSince), sidecarReason(side), "", "", "", cli.ShortID(side.RuntimeId))...)
 		}
 	}
 	return t

@@ -24,7 +24,7 @@ func TestTasksOfAnOlderEngine(t *testing.T) {
 	}
 	cmd, out := &cobra.Command{}, &strings.Builder{}
 	cmd.SetOut(out)
-	require.NoError(t, taskTable(r).Print(cmd, "table"))
+	require.NoError(t, taskTable(r, "table").Print(cmd, "table"))
 	require.Regexp(t, `WHY\ns/w.2#1 +running +yes +one +web:1 *\ns/w.10#1 +unreachable +no +one +no heartbeat\n$`,
 		out.String())
 }
@@ -40,7 +40,8 @@ func BenchmarkTenThousandTasks(b *testing.B) {
 	cmd := &cobra.Command{}
 	cmd.SetOut(io.Discard)
 	for b.Loop() {
-		require.NoError(b, taskTable(&api.ListTasksResponse{Summaries: slices.Clone(all)}).Print(cmd, "table"))
+		r := &api.ListTasksResponse{Summaries: slices.Clone(all)}
+		require.NoError(b, taskTable(r, "table").Print(cmd, "table"))
 	}
 }
 

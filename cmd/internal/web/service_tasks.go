@@ -35,6 +35,9 @@ func taskName(id string) string {
 	return name
 }
 
+// rolesText returns the roles that a task has, or "".
+func rolesText(t *api.Task) string { return strings.Join(t.Status.GetRoles(), ", ") }
+
 // taskList returns the card with the tasks of the service at path. Those that aren't ready come first.
 func taskList(
 	cs *clusterState, tasks []*api.Task, usage *api.GetUsageResponse, path string, q url.Values,
@@ -61,8 +64,10 @@ func taskList(
 	for i, t := range tasks {
 		items[i] = element("task:"+t.Id, "service-entry", listEntry{
 			Name: link{taskName(t.SlotId), pathOf("task", t.Id)}, State: attemptBadge(t), IsNew: cs.isNew(t),
-			Details: []string{cs.tasks.NodeNames[t.NodeId], spec.ShortImage(cs.tasks.Images[t.Id]), memory[t.Id]},
-			Reason:  api.TaskReason(t),
+			Details: []string{
+				rolesText(t), cs.tasks.NodeNames[t.NodeId], spec.ShortImage(cs.tasks.Images[t.Id]), memory[t.Id],
+			},
+			Reason: api.TaskReason(t),
 		})
 	}
 	return c.element("tasks", items...)

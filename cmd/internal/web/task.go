@@ -74,6 +74,7 @@ func taskNamed(tasks []*api.Task, id string) *api.Task {
 func taskHeading(cs *clusterState, t *api.Task) heading {
 	node := cs.tasks.NodeNames[t.NodeId]
 	return heading{Title: taskName(t.Id), State: attemptBadge(t), Facts: []fact{
+		{"Role", cell{Text: rolesText(t)}},
 		{"Node", cell{Text: node, Address: pathOf("node", node)}},
 		{"Image", cell{Text: spec.ShortImage(cs.tasks.Images[t.Id]), IsCode: true}},
 		{"Address", cell{Text: t.Status.GetAddress(), IsCode: true}},

@@ -14,7 +14,8 @@ import (
 )
 
 func attachCommand() *cobra.Command {
-	return &cobra.Command{
+	role := &roleFlag{}
+	cmd := &cobra.Command{
 		Use: "attach TASK|SERVICE[.SLOT]", Short: "Connect to the input and output of a task's program",
 		Long: `Show what a task's own program prints from now on and, if its service has
 stdin = True, pass standard input to it, as for the console of a game server.
@@ -26,10 +27,16 @@ task ends, orch exits with the task's exit code.`,
 		Args: cobra.MatchAll(cli.Exactly("a task, a slot or a service, such as shop/web"),
 			func(_ *cobra.Command, args []string) error { return cli.CheckServiceID(args[0]) }),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+			target, err := role.pick(cmd.Context(), client, args[0])
+			if err != nil {
+				return err
+			}
 			what := &api.TunnelStart_Attach{Attach: &api.TunnelAttach{}}
-			return run(cmd, client, &api.TunnelStart{Target: args[0], What: what})
+			return run(cmd, client, &api.TunnelStart{Target: target, What: what})
 		}),
 	}
+	role.addTo(cmd)
+	return cmd
 }
 
 // attachedStreams returns which streams the program of a tunnel's task has, and prints how to detach from it.

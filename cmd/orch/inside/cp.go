@@ -13,7 +13,7 @@ import (
 )
 
 func copyCommand() *cobra.Command {
-	c, quiet := &copier{}, false
+	c, role, quiet := &copier{}, &roleFlag{}, false
 	cmd := &cobra.Command{
 		Use: "cp TASK|SERVICE[.SLOT]:PATH PATH | PATH TASK|SERVICE[.SLOT]:PATH", Short: "Copy files from or to a task",
 		Long: `Copy a file or a folder between this machine and a running task, on any node.
@@ -47,15 +47,20 @@ With - instead of a path on this machine, a tar archive is read or written.`,
 				defer cmd.SetContext(cmd.Context())
 				cmd.SetContext(ctx)
 			}
+			task, err := role.pick(cmd.Context(), client, from+to)
+			if err != nil {
+				return err
+			}
 			c.cmd, c.client = cmd, client
 			c.progress = newProgress(cmd.ErrOrStderr(), quiet || args[1] == "-")
 			defer c.progress.clear()
 			if down {
-				return failed("copy from", from, c.download(from, fromPath, args[1]))
+				return failed("copy from", from, c.download(task, fromPath, args[1]))
 			}
-			return failed("copy to", to, c.upload(args[0], to, toPath))
+			return failed("copy to", to, c.upload(args[0], task, toPath))
 		}),
 	}
+	role.addTo(cmd)
 	f := cmd.Flags()
 	f.BoolVarP(&c.keepOwners, "archive", "a", false, "keep the user and group ids of the source")
 	f.BoolVarP(&c.followLink, "follow-link", "L", false, "if the source is a symbolic link, copy its target")

@@ -22,7 +22,7 @@ type execOptions struct {
 }
 
 func execCommand() *cobra.Command {
-	o := &execOptions{}
+	o, role := &execOptions{}, &roleFlag{}
 	cmd := &cobra.Command{
 		Use: "exec [flags] TASK|SERVICE[.SLOT] [COMMAND...]", Short: "Run a command or a shell in a task",
 		Long: `Run a command in a running task, on any node. Without a command, this is a
@@ -35,7 +35,8 @@ the task.`,
 		Example: "  orch exec shop/web                         a shell\n" +
 			"  orch exec -it shop/web.2 vi /etc/hosts     a program with a terminal\n" +
 			"  orch exec shop/db pg_dump shop >dump.sql\n" +
-			"  orch exec -i shop/db psql shop <dump.sql",
+			"  orch exec -i shop/db psql shop <dump.sql\n" +
+			"  orch exec shop/db --role primary psql      in the task with a role",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cli.AtLeastOne("a task, a slot or a service, such as shop/web")(cmd, args); err != nil {
 				return err
@@ -44,13 +45,22 @@ the task.`,
 		},
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		c, err := o.command(args[1:])
+		argv, err := role.cut(args[1:])
 		if err != nil {
 			return err
 		}
-		return run(cmd, client, &api.TunnelStart{Target: args[0], What: &api.TunnelStart_Command{Command: c}})
+		c, err := o.command(argv)
+		if err != nil {
+			return err
+		}
+		target, err := role.pick(cmd.Context(), client, args[0])
+		if err != nil {
+			return err
+		}
+		return run(cmd, client, &api.TunnelStart{Target: target, What: &api.TunnelStart_Command{Command: c}})
 	})
 	o.addFlags(cmd)
+	role.addTo(cmd)
 	return cmd
 }
 

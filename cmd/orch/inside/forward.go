@@ -20,7 +20,8 @@ import (
 )
 
 func forwardCommand() *cobra.Command {
-	return &cobra.Command{
+	role := &roleFlag{}
+	cmd := &cobra.Command{
 		Use: "port-forward TASK|SERVICE[.SLOT] [LOCAL:]PORT...", Short: "Forward local ports to a task",
 		Long: `Listen on ports of 127.0.0.1, and forward each connection to a TCP port of a
 running task, on any node. The port needn't be published, and the program may
@@ -28,7 +29,8 @@ listen on 127.0.0.1 only.
 
 LOCAL is the port on this machine, by default the same one; 0 is any free port.
 For a service, each connection goes to the first ready task, so new connections
-keep working when a task is replaced.`,
+keep working when a task is replaced. With --role, each goes to the task that
+has the role at that time.`,
 		Example: "  orch port-forward shop/db 5432\n  orch port-forward shop/web.2 8080:80 9090",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cli.AtLeastOne("a task, a slot or a service, such as shop/web")(cmd, args); err != nil {
@@ -40,7 +42,7 @@ keep working when a task is replaced.`,
 			return cli.CheckServiceID(args[0])
 		},
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			f := &forwarder{cmd: cmd, client: client, target: args[0]}
+			f := &forwarder{cmd: cmd, client: client, target: args[0], role: role}
 			var ports []forwarded
 			for _, text := range args[1:] {
 				p, err := parsePorts(text)
@@ -52,6 +54,8 @@ keep working when a task is replaced.`,
 			return f.run(cmd.Context(), ports)
 		}),
 	}
+	role.addTo(cmd)
+	return cmd
 }
 
 // forwarded is a port on this machine that leads to a port of a task.
@@ -76,6 +80,7 @@ type forwarder struct {
 	cmd    *cobra.Command
 	client clients.Cluster
 	target string
+	role   *roleFlag
 
 	mu   sync.Mutex // held while printing
 	last string     // id of the task that was printed last
@@ -128,8 +133,12 @@ func (f *forwarder) check(ctx context.Context, port uint16) error {
 }
 
 func (f *forwarder) open(ctx context.Context, port uint16) (*tunnels.Link, error) {
+	target, err := f.role.pick(ctx, f.client, f.target)
+	if err != nil {
+		return nil, err
+	}
 	return tunnels.Open(ctx, f.client, &api.TunnelStart{
-		Target: f.target, What: &api.TunnelStart_Port{Port: &api.TunnelPort{Port: uint32(port)}},
+		Target: target, What: &api.TunnelStart_Port{Port: &api.TunnelPort{Port: uint32(port)}},
 	})
 }
 

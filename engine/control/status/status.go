@@ -67,7 +67,7 @@ func acts(r *api.Release, service string, ro *api.Rollout) bool {
 func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	s := summarize(v, svc, now)
 	s.explainUnhealthy()
-	s.Conflicts = conflicts(v, svc)
+	s.Conflicts, s.Roles = conflicts(v, svc), s.roles()
 	if !s.unpublished {
 		s.Warning = cmp.Or(
 			s.raised(), s.crowded(), s.outdated, s.mixed(), s.unbuilt(), s.unkept(), s.failedOnSchedule())
