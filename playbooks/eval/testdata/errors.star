@@ -36,8 +36,6 @@ mount("/host/path", "/d")  ### bind\(path, target\)
 bind("relative", "/d")  ### must be absolute
 secret("s", value = "x")  ### a playbook must not contain
 secret("s")  ### one of generate
-secret("s", generate = 8, rotate = "30d")  ### rotate must be True, False or a sentence
-ready(service("n", image = "x"), role = "primary")  ### "n" has no role "primary", because it declares no roles
 service("s", image = "x", workdir = "/" + secret("s", generate = 8).value)  ### workdir can't contain a secret's value
 service("s", image = secret("s", generate = 8))  ### image must be a string.*\.value stands for its value in env
 config("c", content = "x", file = "y")  ### exactly one of

@@ -6,3 +6,5 @@ service("s", image = "x", mode = "global", roles = {"a": health.tcp(1)})  ### ro
 port(5432, role = "primary")  ### add publish, or let tasks connect to primary.SERVICE
 port(53, publish = 53, protocol = "udp", role = "primary")  ### role is for protocol "tcp"
 port(5432, mode = "host", role = "primary")  ### role is for mode "ingress"
+secret("s", generate = 8, rotate = "30d")  ### rotate must be True, False or a sentence
+ready(service("n", image = "x"), role = "primary")  ### "n" has no role "primary", because it declares no roles
