@@ -6,6 +6,7 @@
 //	bench -cluster [-orch bin/orch] [-rounds 3] [-only bare,swarm,orch,starts,volumes,move,memory,faults,images]
 //	               [-only backups,backup-speed,backup-faults]
 //	               [-only rollback] [-replicas 12]
+//	               [-only postgres,postgres-updates,postgres-faults]
 //	               [-only scaling,asleep,wake,cycles,step] [-cycles 100]
 //	               [-megabytes 2000]
 //	bench -network [-orch bin/orch] [-rounds 3] [-only proxy,compress,idle,start,convergence]

@@ -1,7 +1,7 @@
 // Package cluster measures plain `docker run`, Docker Swarm and orch in one run, on
 // three hosts in namespaces of this machine. For all of them, Docker's list of
 // containers decides what runs. It also measures how a database moves between the hosts,
-// how images get there, and how services scale, sleep and roll back.
+// how images get there, how services scale, sleep and roll back, and how PostgreSQL fails over.
 package cluster
 
 import (
@@ -30,7 +30,8 @@ type Config struct {
 	Orch   string // the binary
 	Rounds int    // of fast measurements; slow ones have one. Default 3
 	// Only is a comma-separated list of "bare", "swarm", "orch", "images", "volumes", which stands for "move",
-	// "memory" and "faults", "scaling", which stands for "asleep", "wake", "cycles" and "step", and "rollback".
+	// "memory" and "faults", "scaling", which stands for "asleep", "wake", "cycles" and "step", "rollback", and
+	// "postgres", which stands for "postgres-updates" and "postgres-faults".
 	// Empty: all. With "starts" in it, Swarm and orch only create, update and replace containers.
 	Only string
 	// Megabytes is the size of the large image of the part "images"; its app's base has an eighth of it. Default 2000.
@@ -81,8 +82,9 @@ func Run(ctx context.Context, c Config) error {
 	kept, backupErr := backups(ctx, c, rounds)
 	scaled, scaleErr := scaling(ctx, c, rounds)
 	undone, rollbackErr := rollbacks(ctx, c, rounds)
-	err = errors.Join(err, pushErr, backupErr, scaleErr, rollbackErr)
-	if len(t.took)+len(f)+len(pushes)+len(kept)+len(scaled)+len(undone) == 0 {
+	survived, postgresErr := failovers(ctx, c, rounds)
+	err = errors.Join(err, pushErr, backupErr, scaleErr, rollbackErr, postgresErr)
+	if len(t.took)+len(f)+len(pushes)+len(kept)+len(scaled)+len(undone)+len(survived) == 0 {
 		return errors.Join(err, ctx.Err(), errors.New("nothing could be measured"))
 	}
 	if len(t.took) > 0 {
@@ -107,6 +109,10 @@ func Run(ctx context.Context, c Config) error {
 	if len(undone) > 0 {
 		fmt.Fprintln(c.Out)
 		err = errors.Join(err, undone.print(c.Out, "ROLLBACK --NOW UNDER LOAD"))
+	}
+	if len(survived) > 0 {
+		fmt.Fprintln(c.Out)
+		err = errors.Join(err, survived.print(c.Out, "POSTGRESQL ON THREE HOSTS"))
 	}
 	return errors.Join(err, ctx.Err())
 }
