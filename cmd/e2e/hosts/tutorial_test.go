@@ -33,7 +33,7 @@ var (
 	// looks matches the commands that only read, which a reader repeats until the cluster has caught up.
 	looks = regexp.MustCompile(`^orch (\w+ ls|ps|logs|status|doctor)\b|^curl (-u "[^"]*" )?https`)
 	// volumeRow matches the database's volume in `orch volume ls`, with its node.
-	volumeRow = regexp.MustCompile(`(?m)^feeds/data +(n\d) `)
+	volumeRow = regexp.MustCompile(`(?m)^feeds/db-data-1 +(n\d) `)
 )
 
 // TestTutorial does what docs/tutorial.md says, on three hosts that have only sshd and Docker.
@@ -43,12 +43,14 @@ func TestTutorial(t *testing.T) {
 	w := e2e.NewHosts(t, testhosts.Options{Docker: true, SSH: true})
 	l := newLaptop(w)
 	subnet := w.Hosts[0].Addr[:strings.LastIndex(w.Hosts[0].Addr, ".")+1]
+	postgres := l.loadImages(page)
 
 	// Apart from the drained node below, these are all differences between the page and what runs.
 	for old, replacement := range map[string]string{
 		tutorialSubnet:          subnet,
 		tutorialBucket:          l.startS3(subnet + "1"),
-		"postgres:17":           l.loadImages(page),
+		"postgres:17":           postgres,
+		"version = 17":          "version = " + strings.TrimPrefix(postgres, "postgres:"),
 		"$ orch route settings": "$ orch route settings " + l.startCA(subnet+"1"),
 	} {
 		if !strings.Contains(page, old) {

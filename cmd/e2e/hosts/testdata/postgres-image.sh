@@ -16,7 +16,7 @@ cp -RL --parents $programs $(ldd $programs 2>/dev/null | grep -o '/[^ ]* (' | tr
 	"/usr/share/postgresql/${2##*/}" /usr/share/zoneinfo/UTC "$root"
 mkdir -p "$root/bin" "$root/etc" "$root/var/run"
 install -d -o 999 -g 999 -m 1777 "$root/tmp" "$root/var/run/postgresql" "$root/var/lib/postgresql" "$root$volume"
-for applet in sh id cat chown chmod mkdir rm sleep; do ln -s "$(command -v busybox)" "$root/bin/$applet"; done
+for applet in sh id cat chown chmod mkdir rm sed sleep; do ln -s "$(command -v busybox)" "$root/bin/$applet"; done
 printf 'root:x:0:0::/:/bin/sh\npostgres:x:999:999::/tmp:/bin/sh\n' >"$root/etc/passwd"
 cat >"$root/entrypoint" <<'END'
 #!/bin/sh -e
@@ -51,6 +51,7 @@ fi
 exec "$@"
 END
 chmod 755 "$root/entrypoint"
+ln -s /entrypoint "$root/bin/docker-entrypoint.sh"
 tar -C "$root" -c . | docker import -c "ENV PATH=$2/bin:/usr/bin:/bin PG_MAJOR=${2##*/} PGDATA=$data" \
 	-c 'ENTRYPOINT ["/entrypoint"]' -c 'CMD ["postgres"]' -c "VOLUME $volume" - "$1"
 printf 'FROM %s\nSTOPSIGNAL SIGINT\n' "$1" | docker build -t "$1" - # an import can't set this
