@@ -26,6 +26,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -100,6 +101,7 @@ func New(cfg Config) *Plane {
 	}
 	p.Controller = &endpoints.Controller{
 		Node: cfg.NodeID, Proxy: p.proxy, PortsFile: filepath.Join(cfg.Dir, portsFile), Logger: cfg.Logger,
+		WithheldChanged: cfg.Changed,
 	}
 	if p.networks, p.none = openNetworks(cfg); p.none == nil {
 		p.networks.connect(p.Controller)
@@ -206,7 +208,7 @@ func (p *Plane) Describe(f *api.NodeFacts) {
 	f.Plane.Behind = p.behind
 	p.mu.Unlock()
 	f.Plane.OwnAddresses, f.Plane.AddressLost = address.Own, address.Lost
-	f.Plane.Closed, f.Plane.Disruption = p.proxy.ClosedPorts(), p.recentDisruption()
+	f.Plane.Closed, f.Plane.Disruption = slices.Concat(p.proxy.ClosedPorts(), p.WithheldPorts()), p.recentDisruption()
 }
 
 // End stops the proxy process, which closes all forwarded connections, and removes orch's rules from the host's own

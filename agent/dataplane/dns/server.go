@@ -144,12 +144,12 @@ func (s *Server) ListenOn(ports []uint32) {
 	}
 }
 
-// IsGateway reports whether the server answers on an address.
-func (s *Server) IsGateway(address netip.Addr) bool {
+// IsGateway reports whether the queries of tasks arrive at an address and port, or would without their redirection.
+func (s *Server) IsGateway(address netip.Addr, port uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, is := s.gateways[address.Unmap().String()]
-	return is
+	return is && (port == api.DNSPort || slices.Contains(s.ports, port))
 }
 
 // addresses returns the gateways by the addresses and ports to listen on; s.mu is held.
@@ -178,6 +178,9 @@ func (s *Server) listen() (ended []chan struct{}) {
 		s.listening = map[string]*listener{}
 	}
 	wanted := s.addresses()
+	if slices.Contains(s.ports, api.SpareDNSPort) { // even without gateways, nothing else may get it on all addresses
+		wanted[net.JoinHostPort("127.0.0.1", strconv.Itoa(api.SpareDNSPort))] = ""
+	}
 	for address, gateway := range wanted {
 		if s.listening[address] != nil {
 			continue

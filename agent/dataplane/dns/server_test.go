@@ -306,3 +306,17 @@ func TestHeld(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+// Otherwise a published port could take it, and would get the queries of the next network.
+func TestTheServerHoldsItsSparePortWithoutGateways(t *testing.T) {
+	s := &Server{Logger: slog.New(slog.DiscardHandler)}
+	ctx, cancel := context.WithCancel(t.Context())
+	s.Start(ctx)
+	defer s.Run(ctx)
+	defer cancel()
+	s.ListenOn([]uint32{api.SpareDNSPort})
+	if c, err := net.ListenPacket("udp", ":20053"); err == nil {
+		c.Close()
+		t.Error("the port is free")
+	}
+}

@@ -57,6 +57,8 @@ type Controller struct {
 	// Redirector frees port 53, and Replies lets ports keep their clients' addresses; nil, like the above.
 	Redirector Redirector
 	Replies    *Replies
+	// WithheldChanged, if set, is called when the result of WithheldPorts has changed.
+	WithheldChanged func()
 	// Autoscaled, if set, gets the stacks whose networks services with autoscale need, for each table that is applied.
 	Autoscaled func(stacks map[string]bool)
 	// PortsFile persists the ports of services inside this host; "": they aren't persisted.
@@ -70,6 +72,7 @@ type Controller struct {
 	presenceChanged wake.Signal
 
 	taskNeedsDNSPort, isDNSPortFree atomic.Bool
+	isPortFree                      func(port uint32) bool // nil: free
 
 	mu       sync.Mutex
 	table    table
@@ -80,6 +83,7 @@ type Controller struct {
 
 	paths       map[string]taskPath // of transparent targets, by task; only Run changes it
 	portsFailed error               // see Ports
+	withheld    []*api.ClosedPort
 
 	// Only Run uses these:
 	logged  string // why the newest table isn't in effect
@@ -152,10 +156,12 @@ func (p *Controller) apply(ctx context.Context) (complete bool) {
 		p.Admitter.Admit(inbound)
 	}
 	unprepared := p.routeReplies(published, local)
+	var unmoved error
 	if movesDNS {
-		unprepared = errors.Join(unprepared, p.moveDNS(published, gateways))
+		unmoved = p.moveDNS(published, gateways)
 	}
-	complete = p.reportPorts(unprepared)
+	p.withholdDNSPort(published, unmoved)
+	complete = p.reportPorts(errors.Join(unprepared, unmoved))
 	failed := p.Proxy.Publish(published)
 	if p.Overlay != nil {
 		complete = p.resolve(ctx, overlay) && complete

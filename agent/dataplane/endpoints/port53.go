@@ -15,6 +15,7 @@ import (
 
 // No program can listen on port 53 of all addresses while the DNS server has it on the gateways. So when a service
 // needs the port, the server moves to a spare one, and the firewall redirects the tasks' queries. It doesn't move back.
+// If something else has the spare port, the server stays, and port 53 isn't published.
 
 // Redirector redirects the DNS queries of tasks to api.SpareDNSPort.
 type Redirector interface {
@@ -32,6 +33,8 @@ func isDNSPort(hostIP string, port uint32) bool {
 func isDNSHostPort(p *api.HostPort) bool { return isDNSPort(p.HostIp, p.Port) }
 
 func isDNSRoute(r *api.Route) bool { return isDNSPort(r.HostIp, r.Port) }
+
+func isSpareRoute(r *api.Route) bool { return r.Port == api.SpareDNSPort }
 
 // gateways returns this host's addresses in all networks.
 func (t *table) gateways() (all []string) {
@@ -64,6 +67,14 @@ func (p *Controller) moveDNS(all *api.Published, gateways []string) error {
 		return p.Proxy.Publish(step)
 	}
 	if !hasMoved {
+		isFree := p.isPortFree
+		if isFree == nil {
+			isFree = free
+		}
+		if slices.ContainsFunc(all.Routes, isSpareRoute) || !isFree(api.SpareDNSPort) {
+			return fmt.Errorf("orch's DNS server can't leave port 53 for port %d, because a service or another "+
+				"program has that: publish that service on another port, or stop the program", api.SpareDNSPort)
+		}
 		if err := listenOn(api.DNSPort, api.SpareDNSPort); err != nil {
 			return err
 		}
@@ -81,6 +92,35 @@ func (p *Controller) moveDNS(all *api.Published, gateways []string) error {
 	}
 	p.isDNSPortFree.Store(err == nil)
 	return err
+}
+
+// withholdDNSPort takes port 53 out of what is about to be published if the DNS server still needs it. why is the
+// result of moveDNS.
+func (p *Controller) withholdDNSPort(all *api.Published, why error) {
+	var closed []*api.ClosedPort
+	if why != nil && len(all.DnsPorts) == 0 {
+		for _, r := range all.Routes {
+			if isDNSRoute(r) {
+				c := &api.ClosedPort{HostIp: r.HostIp, Port: r.Port, Protocol: r.Protocol, Why: why.Error()}
+				closed = append(closed, c)
+			}
+		}
+		all.Routes = slices.DeleteFunc(all.Routes, isDNSRoute)
+	}
+	p.mu.Lock()
+	isSame := slices.EqualFunc(p.withheld, closed, func(a, b *api.ClosedPort) bool { return proto.Equal(a, b) })
+	p.withheld = closed
+	p.mu.Unlock()
+	if !isSame && p.WithheldChanged != nil {
+		p.WithheldChanged()
+	}
+}
+
+// WithheldPorts returns the ports that aren't published because the DNS server can't leave them.
+func (p *Controller) WithheldPorts() []*api.ClosedPort {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.withheld
 }
 
 // A task waits at most freePortTimeout for port 53, and looks every freePortInterval.

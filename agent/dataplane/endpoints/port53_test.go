@@ -33,7 +33,7 @@ func (d *dnsSteps) ForgetQueries() {}
 // Tasks get answers during each step, and the service only gets the port after the last.
 func TestDNSLeavesPort53(t *testing.T) {
 	d := &dnsSteps{}
-	p := &Controller{Node: "n", Proxy: d, Redirector: d}
+	p := &Controller{Node: "n", Proxy: d, Redirector: d, isPortFree: func(uint32) bool { return true }}
 	publish := func(ports ...*api.PortSpec) []string {
 		d.steps = nil
 		p.Follow(&api.Endpoints{
@@ -49,4 +49,24 @@ func TestDNSLeavesPort53(t *testing.T) {
 		"DNS on [20053], 1 published",
 	}, publish(&api.PortSpec{Publish: 53}))
 	require.Equal(t, []string{"redirect [10.7.0.1]", "DNS on [20053], 0 published"}, publish())
+}
+
+// Queries aren't redirected to whoever has the spare port, and port 53 stays with the DNS server.
+func TestDNSStaysIfItsSparePortIsTaken(t *testing.T) {
+	for _, ports := range [][]*api.PortSpec{{{Publish: 53}, {Publish: api.SpareDNSPort}}, {{Publish: 53}}} {
+		d := &dnsSteps{}
+		p := &Controller{Node: "n", Proxy: d, Redirector: d}
+		p.isPortFree = func(uint32) bool { return len(ports) > 1 } // a route needn't listen yet
+		p.Follow(&api.Endpoints{Full: true, Services: []*api.EndpointService{{Id: "s/dns", Ports: ports}}})
+		require.False(t, p.apply(t.Context()))
+		require.Equal(t, []string{fmt.Sprintf("DNS on [], %d published", len(ports)-1)}, d.steps)
+		require.Len(t, p.WithheldPorts(), 1)
+		require.Contains(t, p.WithheldPorts()[0].Why, "port 20053")
+
+		p.isPortFree = func(uint32) bool { return true }
+		p.Follow(&api.Endpoints{Full: true, Services: []*api.EndpointService{{Id: "s/dns", Ports: ports[:1]}}})
+		require.True(t, p.apply(t.Context()))
+		require.True(t, d.redirects)
+		require.Empty(t, p.WithheldPorts())
+	}
 }

@@ -37,7 +37,7 @@ type frontend struct {
 	tried    chan struct{} // closed once it listens, or has failed to
 	retired  atomic.Bool   // another process has taken over listening; open connections continue
 
-	isGateway func(netip.Addr) bool // of the publisher; nil unless the port is 53
+	isGateway func(netip.Addr) bool // of the publisher; nil unless the DNS server may use the port
 
 	// http, https:
 	certificates *certificates

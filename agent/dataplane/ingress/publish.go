@@ -48,9 +48,9 @@ type Publisher struct {
 	LogAccess func(*accesslog.Entry)
 	// Trace, if set, gets the sampled requests that rules with tracing take.
 	Trace func(*tracing.Span, *accesslog.Entry)
-	// IsGateway, if set, reports whether tasks send their DNS queries to an address. Port 53 isn't published there,
-	// even while the firewall doesn't redirect them.
-	IsGateway func(netip.Addr) bool
+	// IsGateway, if set, reports whether the DNS queries of tasks arrive at an address and port. Nothing is published
+	// there, even while the DNS server doesn't listen.
+	IsGateway func(address netip.Addr, port uint32) bool
 	// Limits are those of protocol "http".
 	Limits Limits
 
@@ -140,8 +140,8 @@ func (p *Publisher) publish(routes []*api.Route) (listening []*frontend) {
 				certificates: &p.certificates, proxies: &p.proxies, work: &p.work, portals: &p.portals,
 				logAccess: p.LogAccess, trace: p.Trace, limiters: &p.limiters, draining: &p.draining,
 			}
-			if r.Port == api.DNSPort {
-				f.isGateway = p.IsGateway
+			if p.IsGateway != nil && (r.Port == api.DNSPort || r.Port == api.SpareDNSPort) {
+				f.isGateway = func(a netip.Addr) bool { return p.IsGateway(a, r.Port) }
 			}
 			if f.secure() {
 				f.tls = newTLS(&p.certificates, &p.tickets)
