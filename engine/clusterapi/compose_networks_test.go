@@ -89,10 +89,36 @@ func TestTeamsAndTheNetworksOfProjects(t *testing.T) {
 	assert.ErrorContains(t, d.deploy(project("s3", "web", externalNetwork("open_default"))), "network:open/default")
 	d.allow(&api.Allowance{Grants: []string{"network:infra/*", "network:open/*"}})
 	assert.ErrorContains(t, d.deploy(project("s3", "web", externalNetwork("infra_default"))), "same team's")
+	assert.ErrorContains(t, d.deploy(project("s3", "open-db-1", externalNetwork("open_default"))), "alias:open-db-1")
+	d.allow(&api.Allowance{Grants: []string{"network:open/*", "alias:web"}})
 	assert.NoError(t, d.deploy(project("s3", "web", externalNetwork("open_default"))))
 
 	d.must(project("s4", "web", &api.NetworkSpec{Name: "default"}))
 	d.must(project("admin", "web", externalNetwork("s4_default")))
 	assert.ErrorContains(t, d.deploy(project("s4", "web", &api.NetworkSpec{Name: "default"}, "a.example.com")),
 		"alias:a.example.com")
+}
+
+func TestATeamsNamesNeedGrantsOnceOthersJoinItsNetwork(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.withDockerNetworks()
+	d.allow(&api.Allowance{})
+	d.must(project("s1", "web", &api.NetworkSpec{Name: "default"}))
+	require.NoError(t, d.deploy(project("s2", "app", externalNetwork("s1_default"))))
+	d.must(project("admin", "web", externalNetwork("s1_default")))
+	assert.ErrorContains(t, d.deploy(project("s2", "db", externalNetwork("s1_default"))), "alias:db")
+	assert.ErrorContains(t, d.deploy(project("s1", "db", &api.NetworkSpec{Name: "default"})), "alias:db")
+}
+
+func TestTheSparePortOfDNSNeedsAGrantUnlessAStackHasIt(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.allow(&api.Allowance{})
+	publishing := func(image string) *api.StackSpec {
+		svc := container("web")
+		svc.Task.Image, svc.Ports = image, []*api.PortSpec{{Target: 53, Publish: api.SpareDNSPort}}
+		return stackOf("s1", svc)
+	}
+	assert.ErrorContains(t, d.deploy(publishing("web:1")), "port:20053")
+	d.must(publishing("web:1"))
+	assert.NoError(t, d.deploy(publishing("web:2")))
 }

@@ -26,18 +26,29 @@ func mayFindNetwork(ctx context.Context, v state.View, n *api.Network) bool {
 	return !isConfined || n.Spec.GetShared()
 }
 
-// withJoinedNetworks returns a stack in which a network counts as shared if stacks outside the team have joined it by
-// its name under Compose. So aliases there need their grants.
+// withJoinedNetworks returns a stack whose networks show where the names of its services need grants. Its own network
+// counts as shared if stacks outside the team have joined it by its name under Compose. Its tasks aren't on the network
+// of another of the team's stacks if that is neither shared nor joined like that.
 func (c *confinement) withJoinedNetworks(next *api.StackSpec) *api.StackSpec {
 	isForeign := func(user string) bool {
 		stack, _ := spec.SplitServiceID(user)
-		return spec.Find(c.stacks, stack) == nil
+		return stack != next.Name && spec.Find(c.stacks, stack) == nil
 	}
-	for i, n := range next.Networks {
-		row := c.view.Network(state.NetworkID(next.Name, n.Name))
-		if !n.External && !n.Shared && row != nil && slices.ContainsFunc(c.view.UsersElsewhere(row), isForeign) {
-			next = proto.CloneOf(next)
-			next.Networks[i].Shared = true
+	isJoined := func(row *api.Network) bool {
+		return row != nil && slices.ContainsFunc(c.view.UsersElsewhere(row), isForeign)
+	}
+	next = proto.CloneOf(next)
+	for _, n := range next.Networks {
+		if !n.External {
+			n.Shared = n.Shared || isJoined(c.view.Network(state.NetworkID(next.Name, n.Name)))
+			continue
+		}
+		row := c.view.Network(n.Name)
+		if row == nil || spec.Find(c.stacks, row.Stack) == nil || row.Spec.GetShared() || isJoined(row) {
+			continue
+		}
+		for _, svc := range next.Services {
+			svc.Task.Networks = slices.DeleteFunc(svc.Task.Networks, func(name string) bool { return name == n.Name })
 		}
 	}
 	return next

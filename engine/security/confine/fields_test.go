@@ -23,11 +23,10 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	},
 	"NotifySpec": {elsewhere: "name", harmless: "job on format template"}, // it names a secret or a job of the stack
 	"ServiceSpec": {
-		examined:  "task ports depends_on labels routes alerts aliases",
+		examined:  "task ports depends_on labels routes alerts aliases compose_project",
 		elsewhere: "mode replicas autoscale job update rollback", // CheckLimits; strategies' probes when they connect
-		// The names of Compose have no dots, except for a suffix that the client has declared.
-		harmless: "name placement restart reschedule_after at_most_one folder_copies " +
-			"compose_project network_names serve_unready",
+		// network_names only adds a suffix for the client that has declared it.
+		harmless: "name placement restart reschedule_after at_most_one folder_copies network_names serve_unready",
 	},
 	"AutoscaleSpec": {
 		elsewhere: "max policy params_json", // CheckLimits; the probes of policies when they connect

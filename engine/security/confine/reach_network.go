@@ -66,7 +66,11 @@ func (f *finder) aliases(svc *api.ServiceSpec) {
 	}) {
 		return
 	}
-	for _, name := range svc.Aliases {
+	names := svc.Aliases
+	if svc.ComposeProject != "" { // its own name resolves for the services of other projects, too
+		names = append([]string{svc.Name}, names...)
+	}
+	for _, name := range names {
 		f.add("", "alias:"+name, "answers to the name %q on a network that other stacks may join", name)
 	}
 }
