@@ -254,13 +254,7 @@ func isServing(s *api.ServiceSpec) bool {
 
 // keepsAll refuses the order stop-first if min_available lets no task stop.
 func (c *call) keepsAll(name string, s *api.ServiceSpec, r *api.RolloutPolicy) {
-	slots := int(s.Replicas) // with autoscale, the lowest count at which a rollout can take place
-	if s.Mode == api.ModeGlobal && strings.HasSuffix(r.MinAvailable, "%") {
-		slots = 100 // any number will do: the percentage counts
-	}
-	least, err := spec.Amount(r.MinAvailable, slots)
-	if r.ParamsJson != "" || r.Order != api.OrderStopFirst || r.MinAvailable == "" || err != nil ||
-		least < slots || slots == 0 {
+	if !spec.KeepsAll(s, r) {
 		return
 	}
 	why := `order = "stop-first"`
@@ -271,7 +265,7 @@ func (c *call) keepsAll(name string, s *api.ServiceSpec, r *api.RolloutPolicy) {
 	}
 	when := ""
 	if s.Autoscale != nil {
-		when = " when autoscale has lowered the count to " + strconv.Itoa(slots)
+		when = " when autoscale has lowered the count to " + strconv.Itoa(int(s.Replicas))
 	}
 	c.errorf(name, "min_available = %s lets no task stop%s, but %s stops the old task before the new one starts: "+
 		"allow one less", r.MinAvailable, when, why)

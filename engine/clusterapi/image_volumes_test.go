@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -108,4 +109,40 @@ func TestLookingUpImages(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
+}
+
+// refusal returns why the declared stack can't be deployed, or nil.
+func (d *desk) refusal() error {
+	_, err := d.Apply(d.Context(), connect.NewRequest(&api.ApplyRequest{Bundle: &api.Bundle{Hash: "b"}}))
+	return err
+}
+
+func TestASidecarSharesNoVolumeOfAnImage(t *testing.T) {
+	d := newDesk(t)
+	d.publish("db:1", "/data/")
+	d.publish("tap:1", "/data")
+	d.declare(api.PullMissing, "db:1")
+	task := d.stack.Services[0].Task
+	task.KeepImageVolumes = true
+	task.Sidecars = []*api.Sidecar{
+		{Name: "tap", Start: "after", Restart: "alone", Task: &api.TaskSpec{Runtime: "docker", Image: "tap:1"}},
+	}
+	require.ErrorContains(t, d.refusal(), "the images of db and db/tap both have the VOLUME /data")
+	task.Mounts = []*api.Mount{{Type: api.MountTmpfs, Target: "/data"}}
+	require.NoError(t, d.refusal())
+}
+
+func TestTheVolumeOfAnImageNeedsATaskToStop(t *testing.T) {
+	d := newDesk(t)
+	d.publish("db:1", "/data")
+	d.declare(api.PullMissing, "db:1")
+	svc := d.stack.Services[0]
+	svc.Task.KeepImageVolumes = true
+	keepsAll := &api.RolloutPolicy{Order: api.OrderStartFirst, Parallelism: "1", MinAvailable: "100%"}
+	svc.Update = keepsAll
+	require.ErrorContains(t, d.refusal(), "min_available = 100% in its update lets no task stop")
+	svc.Update, svc.Rollback = nil, keepsAll
+	require.ErrorContains(t, d.refusal(), "in its rollback")
+	svc.Replicas, svc.Rollback.MinAvailable = 2, "1"
+	require.NoError(t, d.refusal())
 }

@@ -30,6 +30,20 @@ func Exclusive(t *api.TaskSpec) string {
 	return ""
 }
 
+// KeepsAll reports whether a policy, which may be nil, could never replace a task of a service: its order is
+// stop-first, but min_available lets no task stop.
+func KeepsAll(s *api.ServiceSpec, r *api.RolloutPolicy) bool {
+	if r.GetOrder() != api.OrderStopFirst || r.ParamsJson != "" || r.MinAvailable == "" {
+		return false
+	}
+	slots := int(s.Replicas) // with autoscale, the lowest count at which a rollout can take place
+	if s.Mode == api.ModeGlobal && strings.HasSuffix(r.MinAvailable, "%") {
+		slots = 100 // any number will do: the percentage counts
+	}
+	least, err := Amount(r.MinAvailable, slots)
+	return err == nil && least >= slots && slots > 0
+}
+
 // sharedPaths, and the paths below them, are made for many users at once.
 var sharedPaths = []string{
 	"/proc", "/sys", "/dev/dri", "/dev/full", "/dev/fuse", "/dev/kvm", "/dev/net/tun", "/dev/null", "/dev/random",

@@ -3,6 +3,7 @@ package draft
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -50,14 +51,63 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 		}
 		changed = spec.KeepPaths(stack, svc, paths) || changed
 		d.noteImageVolumes(svc, was)
+		if err := checkNotShared(svc, declared); err != nil {
+			return err
+		}
 		if len(spec.KeptPaths(svc.Task)) > 0 {
 			svc.Update, svc.Rollback = stopFirst(svc.Update), stopFirst(svc.Rollback)
+			if err := checkMayStop(svc); err != nil {
+				return err
+			}
 		}
 	}
 	if !changed {
 		return nil
 	}
 	return b.recheckVolumes(v, old, d)
+}
+
+// checkNotShared refuses a VOLUME that two programs of a task have. Docker would give each its own, but the programs of
+// a task have the same mounts.
+func checkNotShared(svc *api.ServiceSpec, declared declaredPaths) error {
+	for _, kept := range spec.KeptPaths(svc.Task) {
+		var names []string
+		for _, program := range programsOf(svc) {
+			own, _ := declared(program.Task)
+			if slices.ContainsFunc(own, func(p string) bool { return path.Clean(p) == kept }) {
+				names = append(names, program.Name)
+			}
+		}
+		if len(names) > 1 {
+			return invalidService(svc, "the images of %s and %s both have the VOLUME %s, but a task and its sidecars "+
+				"have the same mounts, so they would write to one folder: mount a volume there if they may share it, "+
+				"or a tmpfs if that data may be lost, or run the sidecar as a service with its own network",
+				names[0], names[1], kept)
+		}
+	}
+	return nil
+}
+
+// checkMayStop refuses a service with such volumes whose rollouts could never stop a task.
+func checkMayStop(svc *api.ServiceSpec) error {
+	name, policy := "update", svc.Update
+	if !spec.KeepsAll(svc, policy) {
+		name, policy = "rollback", svc.Rollback
+	}
+	if !spec.KeepsAll(svc, policy) {
+		return nil
+	}
+	return invalidService(svc, "%s keeps its image's data in %s, so its tasks stop before they are replaced, but "+
+		"min_available = %s in its %s lets no task stop: allow one less, or mount a tmpfs there if that data may be "+
+		"lost", svc.Name, prose.List(spec.KeptPaths(svc.Task)), policy.MinAvailable, name)
+}
+
+// invalidService is like invalid, with the place of a service.
+func invalidService(svc *api.ServiceSpec, format string, args ...any) error {
+	if svc.Origin == "" {
+		return invalid(format, args...)
+	}
+	return invalid("%s: %s", svc.Origin, fmt.Sprintf(format, args...))
 }
 
 // recheckVolumes repeats the checks of a draft whose volumes have changed since.
