@@ -24,6 +24,8 @@ const (
 	labelGeneration = "orch.generation"
 	// labelFiles is on volumes that were created to start with files.
 	labelFiles = "orch.files"
+	// labelDigest is on the marker of such a volume that no task has written to yet.
+	labelDigest = "orch.files-digest"
 	// labelBorrows is on containers that write to managed volumes as external ones, without sharing them.
 	labelBorrows = "orch.borrows"
 )

@@ -136,7 +136,7 @@ func (r *Runtime) removeVolume(ctx context.Context, name string) error {
 	if err := r.docker.VolumeRemove(ctx, name, false); err != nil {
 		return err
 	}
-	return r.docker.VolumeRemove(ctx, markerName(name), true) // with force, it may be missing
+	return r.removeMarkers(ctx, name)
 }
 
 // pruneVolumes removes the volumes with on_remove = "delete" of all stacks that keep doesn't contain, unless a

@@ -5,7 +5,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 	"path"
 	"time"
@@ -22,31 +25,54 @@ import (
 // Docker can't create a volume together with its files. So a second, empty volume marks it as unfilled: that is created
 // first, and removed once the files are complete, before any task can write. A volume is only filled if it has both the
 // marker and labelFiles, which the copies of moves, imports and restores never get.
+//
+// The files belong to the first task that writes. If one that only reads has filled the volume, a third volume records
+// a digest of the files. If the first writer still finds them like that, nothing is lost by filling it again.
 
 // markerName returns the name of the volume that marks another one as unfilled.
 func markerName(volume string) string { return "orch-unfilled-" + taskfiles.FolderName(volume) }
 
+// digestName returns the name of the volume whose labelDigest says what a reader has filled another one with.
+func digestName(volume string) string { return "orch-unwritten-" + taskfiles.FolderName(volume) }
+
+// createMarker creates an empty volume, unless it exists. digest may be empty.
+func (r *Runtime) createMarker(ctx context.Context, name, digest string) error {
+	_, err := r.docker.VolumeCreate(ctx, volume.CreateOptions{
+		Name: name, Labels: map[string]string{labelCluster: r.cfg.Cluster, labelDigest: digest},
+	})
+	return err
+}
+
+// removeMarkers removes the markers of a volume. With force, they may be missing.
+func (r *Runtime) removeMarkers(ctx context.Context, name string) error {
+	if err := r.docker.VolumeRemove(ctx, digestName(name), true); err != nil {
+		return err
+	}
+	return r.docker.VolumeRemove(ctx, markerName(name), true)
+}
+
 // createVolume creates a volume that doesn't exist.
 func (r *Runtime) createVolume(ctx context.Context, opts volume.CreateOptions) (volume.Volume, error) {
 	if opts.Labels[labelFiles] != "" {
-		marker := volume.CreateOptions{
-			Name: markerName(opts.Name), Labels: map[string]string{labelCluster: r.cfg.Cluster},
-		}
-		if _, err := r.docker.VolumeCreate(ctx, marker); err != nil {
+		if err := r.createMarker(ctx, markerName(opts.Name), ""); err != nil {
 			return volume.Volume{}, err
 		}
 	}
 	return r.docker.VolumeCreate(ctx, opts)
 }
 
-// fillVolume gives an unfilled volume its files. A task that only reads it leaves the marker, so that the files end up
-// belonging to the first task that writes.
+// fillVolume gives an unfilled volume its files.
 func (r *Runtime) fillVolume(ctx context.Context, t *task.Task, v *api.VolumeSpec, name string) error {
 	unlock, err := r.busy.Lock(ctx, "files "+name)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	if t.Writes(v.Name) {
+		if err := r.markIfUnwritten(ctx, t, name); err != nil {
+			return err
+		}
+	}
 	if _, err := r.docker.VolumeInspect(ctx, markerName(name)); absent(err) {
 		return nil
 	} else if err != nil {
@@ -54,30 +80,93 @@ func (r *Runtime) fillVolume(ctx context.Context, t *task.Task, v *api.VolumeSpe
 	}
 	is, err := r.docker.VolumeInspect(ctx, name)
 	if err == nil && is.Labels[labelFiles] != "" && len(v.Files) > 0 {
-		err = r.copyFiles(ctx, t, v, &is)
+		if err = r.copyFiles(ctx, t, v, &is); err == nil && !t.Writes(v.Name) {
+			err = r.recordDigest(ctx, t, name)
+		}
 	}
-	if err != nil || !t.Writes(v.Name) {
+	if err != nil {
 		return err
 	}
 	return r.docker.VolumeRemove(ctx, markerName(name), false)
 }
 
-// copyFiles writes a volume's files.
-func (r *Runtime) copyFiles(ctx context.Context, t *task.Task, v *api.VolumeSpec, to *volume.Volume) error {
-	unlock, err := r.busy.Lock(ctx, "owner "+to.Name)
+// recordDigest records what a reader has filled a volume with.
+func (r *Runtime) recordDigest(ctx context.Context, t *task.Task, name string) error {
+	digest, err := r.digestFiles(ctx, t, name)
+	if err == nil {
+		err = r.docker.VolumeRemove(ctx, digestName(name), true) // of an attempt that was interrupted
+	}
+	if err != nil {
+		return err
+	}
+	return r.createMarker(ctx, digestName(name), digest)
+}
+
+// markIfUnwritten marks a volume as unfilled if it has just what a reader has filled it with. It only looks once.
+func (r *Runtime) markIfUnwritten(ctx context.Context, t *task.Task, name string) error {
+	record, err := r.docker.VolumeInspect(ctx, digestName(name))
+	if absent(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	digest, err := r.digestFiles(ctx, t, name)
+	if err == nil && digest == record.Labels[labelDigest] {
+		err = r.createMarker(ctx, markerName(name), "")
+	}
+	if err != nil {
+		return err
+	}
+	return r.docker.VolumeRemove(ctx, record.Name, false)
+}
+
+// digestFiles returns a digest of what a volume has. It leaves out folders and empty files that Docker may have created
+// as mount points.
+func (r *Runtime) digestFiles(ctx context.Context, t *task.Task, name string) (string, error) {
+	sum := sha256.New()
+	err := r.withVolume(ctx, t, name, func(id string) error {
+		archive, _, err := r.docker.CopyFromContainer(ctx, id, "/"+filesTarget)
+		if err != nil {
+			return err
+		}
+		defer archive.Close()
+		for files := tar.NewReader(archive); err == nil; {
+			var h *tar.Header
+			if h, err = files.Next(); errors.Is(err, io.EOF) {
+				return nil
+			} else if err == nil && (h.Size > 0 || h.Linkname != "") {
+				fmt.Fprintf(sum, "%q %q %o %d %d\n", h.Name, h.Linkname, h.Mode, h.Uid, h.ModTime.Unix())
+				_, err = io.Copy(sum, files)
+			}
+		}
+		return err
+	})
+	return fmt.Sprintf("%x", sum.Sum(nil)), err
+}
+
+// filesTarget is the folder at which withVolume mounts a volume.
+const filesTarget = "orch-volume"
+
+// withVolume calls use with the id of a temporary container of a task's image that has a volume.
+func (r *Runtime) withVolume(ctx context.Context, t *task.Task, name string, use func(id string) error) error {
+	unlock, err := r.busy.Lock(ctx, "owner "+name)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	const target = "orch-volume"
-	m := mount.Mount{Type: mount.TypeVolume, Source: to.Name, Target: "/" + target, VolumeOptions: existingOnly()}
+	m := mount.Mount{Type: mount.TypeVolume, Source: name, Target: "/" + filesTarget, VolumeOptions: existingOnly()}
 	m.VolumeOptions.NoCopy = true
-	err = r.withMount(ctx, chownerName(to.Name), t.Spec.Image, m, func(id string) error {
+	return r.withMount(ctx, chownerName(name), t.Spec.Image, m, use)
+}
+
+// copyFiles writes a volume's files.
+func (r *Runtime) copyFiles(ctx context.Context, t *task.Task, v *api.VolumeSpec, to *volume.Volume) error {
+	err := r.withVolume(ctx, t, to.Name, func(id string) error {
 		uid, gid, err := r.ownerOfFiles(ctx, t, v, id)
 		if err != nil {
 			return err
 		}
-		archive, err := pack(target, taskfiles.VolumeFiles(v), uid, gid)
+		archive, err := pack(filesTarget, taskfiles.VolumeFiles(v), uid, gid)
 		if err != nil {
 			return err
 		}

@@ -39,3 +39,19 @@ func TestTheFilesOfAVolumeBelongToItsFirstWriter(t *testing.T) {
 		t.Errorf("the writer got %q, want %q", got, want)
 	}
 }
+
+func TestChangesOfOthersAreNotOverwritten(t *testing.T) {
+	s := newShelf(t)
+	s.read("0", true, "one")
+	if got, want := s.read("0", true, "two"), "mode=644 uid=0 one"; got != want {
+		t.Errorf("the second reader got %q, want %q", got, want)
+	}
+	other := s.task(s.stack, &api.VolumeSpec{Name: s.name, External: true})
+	other.Spec.Entrypoint = []string{"/prog", "write=/data/a", "cat=/data/a"}
+	output(t, s.rt, other)
+	for _, readOnly := range []bool{true, false, false} {
+		if got, want := s.read("70", readOnly, "one"), "mode=644 uid=0 kept"; got != want {
+			t.Errorf("read-only %t: got %q, want %q", readOnly, got, want)
+		}
+	}
+}
