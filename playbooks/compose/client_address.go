@@ -1,9 +1,6 @@
 package compose
 
-import (
-	"maps"
-	"slices"
-)
+import "slices"
 
 // keepsClientAddress reports whether a published port gets keep_client_address, as Docker keeps the addresses of
 // clients. protocol is nil for TCP. It makes a note where the service sees another address.
@@ -27,19 +24,8 @@ func (im *importer) keepsClientAddress(s *service, at []string, protocol node) b
 }
 
 func (im *importer) isOnlyOnInternalNetworks(s *service) bool {
-	var names []string
-	if all, ok := s.node["networks"].(map[string]any); ok {
-		names = slices.Collect(maps.Keys(all))
-	} else {
-		for _, x := range listOf(s.node["networks"]) {
-			name, _ := im.vars.resolve(scalar(x))
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 {
-		names = []string{"default"}
-	}
-	return !slices.ContainsFunc(names, func(name string) bool {
+	names := im.networksOf(s)
+	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
 		at := []string{"networks", name, "internal"}
 		return im.defined(at) == nil || im.bool(at, im.defined(at)) == nil
 	})

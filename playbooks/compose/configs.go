@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -21,20 +20,20 @@ func (im *importer) addConfigs(s *service, d *store, m mounted) {
 	}
 	var c *call
 	if found.Dir {
-		c = im.folderConfig(d, m, false)
+		c = im.folderConfig(s, d, m, false)
 		im.notePrivate(s, m, found.Tree.Files)
 	} else {
-		c = im.fileConfig(m, found.Files[0])
+		c = im.fileConfig(s, m, found.Files[0])
 		im.notePrivate(s, m, found.Files)
 	}
 	s.lists["configs"] = append(s.lists["configs"], part{value: c, at: im.place(m.at)})
 }
 
 // fileConfig returns the config() for a file that is mounted by itself.
-func (im *importer) fileConfig(m mounted, f File) *call {
-	im.addFile(f, m.at)
+func (im *importer) fileConfig(s *service, m mounted, f File) *call {
+	im.addFile("", f, m.at)
 	bundled := inBundle(f.Path)
-	c := fn("config", text(im.nameOf("config ", bundled))).with("file", text(bundled)).with("path", m.target)
+	c := im.newConfig(s, bundled, m.target).with("file", text(bundled)).with("path", m.target)
 	if mode := portableMode(f.Mode); m.readOnly || mode != usualMode {
 		c.with("mode", octal(mode))
 	}
@@ -60,7 +59,7 @@ func releasedDifference(m mounted, found *Found) string {
 // addReleasedConfigs mounts each file by itself and with fixed permissions, as 0.1.0 did.
 func (im *importer) addReleasedConfigs(s *service, m mounted, found *Found) {
 	add := func(source, bundled string, target text, first File) {
-		c := fn("config", text(im.nameOf("config ", bundled))).with(source, text(bundled)).with("path", target)
+		c := im.newConfig(s, bundled, target).with(source, text(bundled)).with("path", target)
 		switch {
 		case isProgram(first) && m.readOnly:
 			c.with("mode", word("0o555"))
@@ -73,7 +72,7 @@ func (im *importer) addReleasedConfigs(s *service, m mounted, found *Found) {
 		s.lists["configs"] = append(s.lists["configs"], part{value: c, at: im.place(m.at)})
 	}
 	for _, f := range found.Files {
-		im.addFile(f, m.at)
+		im.addFile("", f, m.at)
 	}
 	first, dir := found.Files[0], path.Clean(im.atHome(m.path))
 	target := func(f File) string {
@@ -94,9 +93,9 @@ func (im *importer) addReleasedConfigs(s *service, m mounted, found *Found) {
 	}
 }
 
-// addFile adds a file to those of the playbook.
-func (im *importer) addFile(f File, at []string) {
-	im.files[inBundle(f.Path)] = f.Content
+// addFile adds a file to those of the playbook, with a prefix before its path.
+func (im *importer) addFile(prefix string, f File, at []string) {
+	im.files[prefix+inBundle(f.Path)] = f.Content
 	im.addresses(nil, f.Path, text(f.Content), at)
 }
 
@@ -115,25 +114,3 @@ func alike(files []File) bool {
 }
 
 func isProgram(f File) bool { return f.Mode&0o111 != 0 }
-
-// nameOf returns the last part of a path, and as many of those before it as no other path has. The result depends on
-// the order of the calls, so it is only for configs, whose content a release has itself.
-func (im *importer) nameOf(kind, full string) string {
-	for n := 1; ; n++ {
-		name := nameByParts(full, n)
-		if o := im.objects[kind+name]; o == nil || o.value == text(full) {
-			im.objects[kind+name] = &object{value: text(full)}
-			return name
-		}
-	}
-}
-
-// nameByParts returns a name from the last n parts of a path. If it has fewer, the name ends with n.
-func nameByParts(full string, n int) string {
-	parts := strings.Split(strings.Trim(full, "/"), "/")
-	name := objectName(strings.Join(parts[max(0, len(parts)-n):], "-"))
-	if n > len(parts) {
-		return objectName(fmt.Sprintf("%s-%d", name[:min(len(name), 59)], n))
-	}
-	return name
-}

@@ -127,7 +127,7 @@ func (im *importer) configFiles(s *service, at []string, v any) {
 			target = text("/" + name)
 		}
 		im.objects["used config "+name] = &object{}
-		c := fn("config", text(im.nameOf("config ", "/configs/"+name)))
+		c := im.newConfig(s, "/configs/"+name, target)
 		for key, v := range im.each(root, definition) {
 			here := below(root, key)
 			switch key {

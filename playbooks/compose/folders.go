@@ -20,7 +20,7 @@ func (im *importer) local(s *service, m mounted) {
 		name := im.volumeOf(d, m.at)
 		volume := im.unnamedVolume(name, m)
 		if im.startsWithFiles(d) {
-			volume = im.filledVolume(d, m)
+			volume = im.filledVolume(s, d, m)
 		} else {
 			im.noteVolume(d, m, name)
 		}

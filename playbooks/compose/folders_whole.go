@@ -77,7 +77,7 @@ func (im *importer) startsWithFiles(d *store) bool {
 }
 
 // filledVolume returns the volume that starts with the files of a folder.
-func (im *importer) filledVolume(d *store, m mounted) node {
+func (im *importer) filledVolume(s *service, d *store, m mounted) node {
 	if m.readOnly {
 		im.note(m.at, "the volume %s replaces the folder %s, because another mount writes to that", d.volume, m.value)
 	} else {
@@ -94,7 +94,7 @@ func (im *importer) filledVolume(d *store, m mounted) node {
 		if !isCall {
 			c = fn("volume", text(d.volume))
 		}
-		files := im.folderConfig(d, m, true)
+		files := im.folderConfig(s, d, m, true)
 		im.objects[key] = &object{at: im.place(m.at)}
 		im.declare(im.objects[key], d.volume, "volume", c.with("files", files))
 	}
@@ -102,9 +102,21 @@ func (im *importer) filledVolume(d *store, m mounted) node {
 }
 
 // folderConfig returns the config() with all that is in a folder, for a volume or to be mounted as a whole.
-func (im *importer) folderConfig(d *store, m mounted, isForVolume bool) *call {
+func (im *importer) folderConfig(s *service, d *store, m mounted, isForVolume bool) *call {
 	tree, dir := im.found(d).Tree, path.Clean(im.atHome(d.path))
-	c := fn("config", text(im.nameOf("config ", inBundle(dir)))).with("dir", text(inBundle(dir)))
+	// The translation of 0.1.0 leaves out files such as .gitkeep, but would get all that the bundle has in its folder.
+	apart := ""
+	isLeftOut := func(f File) bool {
+		return !slices.ContainsFunc(im.found(d).Files, func(o File) bool { return o.Path == f.Path })
+	}
+	if len(im.options.Target.Released) > 0 && slices.ContainsFunc(tree.Files, isLeftOut) {
+		apart = "_whole/"
+	}
+	target := m.target
+	if isForVolume {
+		target = ""
+	}
+	c := im.newConfig(s, inBundle(dir)+"/", target).with("dir", text(apart+inBundle(dir)))
 	if !isForVolume {
 		c.with("path", m.target).with("whole", word("True")).with("mode", octal(usualMode))
 	}
@@ -112,7 +124,7 @@ func (im *importer) folderConfig(d *store, m mounted, isForVolume bool) *call {
 	var folders list
 	used := map[string]bool{} // the folders that something is in
 	for _, f := range tree.Files {
-		im.addFile(f, m.at)
+		im.addFile(apart, f, m.at)
 		name, mode := strings.TrimPrefix(path.Clean(f.Path), dir+"/"), portableMode(f.Mode)
 		if used[path.Dir(name)] = true; isForVolume && isOpen(f.Mode) {
 			mode = f.Mode

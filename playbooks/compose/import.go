@@ -35,6 +35,7 @@ type importer struct {
 	secrets  secrets
 	objects  map[string]*object // networks, volumes, configs, by kind and name
 	made     []*object          // in the order of their first use
+	configs  []configUse
 	profiles []*profile
 	traefik  traefik
 	folder   *variable // the project's folder on the nodes, for mounts that need it
@@ -127,6 +128,7 @@ func convert(p *Project, o Options, fixed map[string]bool) *importer {
 			im.service(s)
 		}
 	}
+	im.nameConfigs()
 	im.builds()
 	im.sidecars()
 	im.unusedObjects()

@@ -35,17 +35,7 @@ func (im *importer) composeProject() string {
 
 // externalNetworkOf returns the path of the first external network of a service that the engine has to look up.
 func (im *importer) externalNetworkOf(s *service) (at []string, found bool) {
-	var names []string
-	if all, ok := s.node["networks"].(map[string]any); ok {
-		names = im.sorted(below(s.path, "networks"), all)
-	} else {
-		for _, x := range listOf(s.node["networks"]) {
-			names = append(names, im.current(scalar(x)))
-		}
-	}
-	if len(names) == 0 && unset(s.node["network_mode"]) {
-		names = []string{"default"}
-	}
+	names := im.networksOf(s)
 	i := slices.IndexFunc(names, func(name string) bool {
 		isExternal, as := im.external(im.defined([]string{"networks", name}), name)
 		return isExternal && spec.HasDockerNames(im.current(as))

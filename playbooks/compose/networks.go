@@ -8,26 +8,42 @@ func (im *importer) networks(s *service, at []string, v any) {
 		im.networkMode(s, at, im.fixed(at, v))
 		return
 	}
-	all, ok := v.(map[string]any)
-	if !ok {
-		all = map[string]any{}
-		for _, x := range listOf(v) {
-			all[im.fixed(at, x)] = nil
-		}
-	}
-	for _, name := range im.sorted(at, all) {
+	all, _ := v.(map[string]any)
+	names := im.listedNetworks(s)
+	for _, name := range names {
 		here := below(at, name)
 		for key, v := range im.each(here, all[name]) {
 			if key != "aliases" {
 				im.forgotten(below(here, key), v)
 			}
 		}
-		if name == "default" && len(all) == 1 {
+		if name == "default" && len(names) == 1 {
 			im.defaultNetwork(s)
 			return
 		}
 		s.lists["networks"] = append(s.lists["networks"], part{value: im.network(name), at: im.place(here)})
 	}
+}
+
+// listedNetworks returns the names that a service has under networks.
+func (im *importer) listedNetworks(s *service) []string {
+	at := below(s.path, "networks")
+	all, ok := s.node["networks"].(map[string]any)
+	if !ok {
+		all = map[string]any{}
+		for _, x := range listOf(s.node["networks"]) {
+			all[im.fixed(at, x)] = nil
+		}
+	}
+	return im.sorted(at, all)
+}
+
+// networksOf returns the names of the project's networks that a service is on.
+func (im *importer) networksOf(s *service) []string {
+	if names := im.listedNetworks(s); len(names) > 0 || !unset(s.node["network_mode"]) {
+		return names
+	}
+	return []string{"default"}
 }
 
 // defaultNetwork attaches a service without networks of its own, if the project says more about the default one.

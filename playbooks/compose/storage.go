@@ -217,7 +217,7 @@ func (im *importer) volume(name string) node {
 				c.with("driver", text(driver))
 			}
 		case "driver_opts":
-			c.with("options", im.driverOptions(here, definition, v))
+			c.with("options", im.driverOptions(name, here, definition, v))
 		case "external", "name":
 		default:
 			im.forgotten(here, v)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // tmpfs reads PATH or PATH:OPTIONS.
@@ -54,7 +55,7 @@ func (im *importer) ownerID(at []string, key, value string) node {
 }
 
 // driverOptions returns the options of a volume. The relative device of a bind is in the project's folder.
-func (im *importer) driverOptions(at []string, definition, v any) node {
+func (im *importer) driverOptions(name string, at []string, definition, v any) node {
 	d, _ := im.dict(at, v).(dict)
 	if d == nil {
 		return nil
@@ -69,8 +70,17 @@ func (im *importer) driverOptions(at []string, definition, v any) node {
 		return d
 	}
 	device, isKnown := im.vars.resolve(d[i].value.(text))
-	if at = below(at, "device"); !isKnown || device == "" || path.IsAbs(device) ||
-		im.defersStack(at, "the device "+device+" isn't relative to the project") {
+	if at = below(at, "device"); !isKnown || device == "" || path.IsAbs(device) {
+		return d
+	}
+	t, what := &im.options.Target, "the device "+device+" isn't relative to the project"
+	if _, exists := t.Volumes[objectName(name)]; exists &&
+		spec.DeclaredVolume(t.Stack, objectName(name)).GetOptions()["device"] == device {
+		im.note(at, "%s, as an earlier version of orch created the volume, and Docker can't change its options: to "+
+			"use the project's folder, give the volume a new name and copy the data", what)
+		return d
+	}
+	if im.defersStack(at, what) {
 		return d
 	}
 	if d[i].value = im.inFolder(device); !im.options.Target.Local {
