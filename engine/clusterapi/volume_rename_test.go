@@ -140,9 +140,14 @@ func TestARenameKeepsTheGrantsOfEarlierOptions(t *testing.T) {
 		d.allow(&api.Allowance{})
 		s.Volumes[0].Options = map[string]string{"o": "bind", "device": "/srv"}
 		d.deployMounts(s, "s/db.1 s/a")
-		d.wantGrant("bind:/srv", func() error {
-			d.stack = renamingStack("db", 1, volume)
+		d.stack = renamingStack("db", 1, volume)
+		apply := func() error {
 			return errorOf(d.Apply(d.ci, connect.NewRequest(&api.ApplyRequest{Bundle: &api.Bundle{Hash: "b"}})))
-		})
+		}
+		require.ErrorContains(t, apply(), "`orch operator allow ci bind:/srv`")
+		d.allow(&api.Allowance{Grants: []string{"bind:/srv"}})
+		if err := apply(); err != nil { // only the dropped options may still be in the way
+			require.ErrorContains(t, err, "other options, which Docker can't change")
+		}
 	}
 }
