@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -36,6 +37,9 @@ func (in *ParamFlags) ComposeFlags(cmd *cobra.Command) {
 // does, provided that COMPOSE_FILE or a flag shows that Compose is meant.
 func (in *ParamFlags) Args(cmd *cobra.Command, args []string) error {
 	isSelected := len(in.Selection.flags()) > 0
+	if len(args) == 0 && len(in.EnvFiles) == 0 {
+		in.EnvFiles = envFilesOfShell()
+	}
 	switch {
 	case len(args) > 0 && isSelected && !IsCompose(args[0]):
 		return cli.Exit(2, "orch: -f, --env-file and --profile are for Compose files, but "+args[0]+
@@ -49,7 +53,7 @@ func (in *ParamFlags) Args(cmd *cobra.Command, args []string) error {
 			return playbookError(err)
 		}
 		if len(in.Files) == 0 && isSelected {
-			in.Files = project.Usual()
+			in.Files = project.Usual(".")
 		}
 	}
 	for _, file := range in.Files {
@@ -62,7 +66,21 @@ func (in *ParamFlags) Args(cmd *cobra.Command, args []string) error {
 	if len(in.Files) > 0 {
 		return nil
 	}
+	if usual := project.Usual("."); len(args) == 0 && usual != nil {
+		return cli.Exactly("a playbook, or a Compose file such as "+usual[0])(cmd, args)
+	}
 	return cli.Exactly("a playbook")(cmd, args)
+}
+
+// envFilesOfShell returns the files that Compose's own variables put in the place of .env, or nil.
+func envFilesOfShell() []string {
+	if files := os.Getenv("COMPOSE_ENV_FILES"); files != "" {
+		return strings.Split(files, ",")
+	}
+	if isOff, _ := strconv.ParseBool(os.Getenv("COMPOSE_DISABLE_ENV_FILE")); isOff {
+		return []string{os.DevNull}
+	}
+	return nil
 }
 
 // Path returns the playbook or the first Compose file of a command whose arguments have been checked, or "".
@@ -142,6 +160,10 @@ func mergeNotes(f ProjectFile, files []string, named string) (notes []string) {
 	if named != "" && !isChosen && !f.Module && named != strings.Join(names, ":") {
 		notes = append(notes, fmt.Sprintf("Ignoring COMPOSE_FILE=%s, because the command names a file: name none to "+
 			"use it.", named))
+	}
+	if envFilesOfShell() != nil && len(f.EnvFiles) == 0 && !f.Module {
+		notes = append(notes, "Ignoring COMPOSE_ENV_FILES and COMPOSE_DISABLE_ENV_FILE: they only count with -f or "+
+			"COMPOSE_FILE.")
 	}
 	return notes
 }

@@ -1,20 +1,22 @@
 package language
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"orch/playbooks/compose/project"
 	"orch/playbooks/eval"
 )
 
 // lintCompose returns the findings in a Compose file: what orch can't carry over, and the warnings of its playbook. It
 // prints the other notes.
-func lintCompose(cmd *cobra.Command, path string) ([]eval.Diagnostic, error) {
+func (in *ParamFlags) lintCompose(cmd *cobra.Command, path string) ([]eval.Diagnostic, error) {
 	im := &importer{}
-	r, err := (&ParamFlags{}).evaluateHere(cmd, path, im, true)
+	r, err := in.evaluateHere(cmd, path, im, true)
 	if err != nil {
 		return nil, err
 	}
@@ -31,4 +33,13 @@ func lintCompose(cmd *cobra.Command, path string) ([]eval.Diagnostic, error) {
 	}
 	im.projects.PrintNotes(cmd)
 	return found, nil
+}
+
+// noteUnlinted names the Compose files in folders, which only count if they are named.
+func noteUnlinted(cmd *cobra.Command, paths []string) {
+	for _, dir := range paths {
+		if files := project.Usual(dir); files != nil && !slices.Contains(paths, files[0]) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Skipping %s: `orch lint %[1]s` checks it.\n", files[0])
+		}
+	}
 }

@@ -75,9 +75,10 @@ func replace(path string, content []byte) error {
 }
 
 func lintCommand() *cobra.Command {
+	in := &ParamFlags{}
 	var output string
 	cmd := &cobra.Command{
-		Use: "lint PATH...", Short: "Report likely mistakes in playbooks", Args: cli.AtLeastOne("a path"),
+		Use: "lint PATH...", Short: "Report likely mistakes in playbooks",
 		Long: `Read playbooks without evaluating them and report likely mistakes. Exits with 1
 if there are any. A comment "# lint: ignore RULE" at the end of a line disables
 a rule there. The warning that a volume needs a choice of copies goes to
@@ -90,10 +91,13 @@ other notes go to standard error.`,
 			if err != nil {
 				return playbookError(err)
 			}
+			if noteUnlinted(cmd, args); len(in.Files) > 0 {
+				files = in.Files[:1]
+			}
 			all := []eval.Diagnostic{}
 			for _, path := range files {
-				if IsCompose(path) {
-					found, err := lintCompose(cmd, path)
+				if in.isCompose(path) {
+					found, err := in.lintCompose(cmd, path)
 					if err != nil {
 						return err
 					}
@@ -127,6 +131,13 @@ other notes go to standard error.`,
 			}
 			return nil
 		},
+	}
+	in.ComposeFlags(cmd)
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(in.Selection.flags()) > 0 {
+			return in.Args(cmd, args)
+		}
+		return cli.AtLeastOne("a path")(cmd, args)
 	}
 	cli.OutputFlag(cmd, &output)
 	return cmd

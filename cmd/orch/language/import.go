@@ -72,13 +72,16 @@ keys of the Compose Specification and how they are converted.
 
 func (f *composeFlags) run(cmd *cobra.Command) error {
 	var err error
+	if len(f.EnvFiles) == 0 {
+		f.EnvFiles = envFilesOfShell()
+	}
 	if len(f.Files) == 0 { // the shell's other variables don't belong in a playbook
 		if f.Files, err = project.Named(".", f.EnvFiles, shell()); err != nil {
 			return playbookError(err)
 		}
 	}
 	if len(f.Files) == 0 {
-		f.Files = project.Usual()
+		f.Files = project.Usual(".")
 	}
 	p, err := project.Read(cmd.Context(), f.Options)
 	dir := ""

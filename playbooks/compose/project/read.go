@@ -48,7 +48,7 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 			return nil, err
 		}
 		if files == nil {
-			files = Usual()
+			files = Usual(".")
 		}
 		if files == nil {
 			return nil, errors.New("there is no docker-compose.yml here: name the file, by -f FILE")
@@ -151,11 +151,12 @@ func Named(dir string, envFiles []string, shell map[string]string) ([]string, er
 	return strings.Split(values["COMPOSE_FILE"], cmp.Or(values["COMPOSE_PATH_SEPARATOR"], ":")), nil
 }
 
-// Usual returns the files that Compose reads in this folder if none is named, or nil.
-func Usual() []string {
+// Usual returns the files that Compose reads in a folder if none is named, or nil.
+func Usual(dir string) []string {
 	for _, names := range defaultNames {
-		if _, err := os.Stat(names[0]); err == nil {
-			return WithOverride(names[0])
+		file := filepath.Join(dir, names[0])
+		if _, err := os.Stat(file); err == nil {
+			return WithOverride(file)
 		}
 	}
 	return nil
