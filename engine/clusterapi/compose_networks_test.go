@@ -3,6 +3,7 @@ package clusterapi_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/assert"
@@ -70,6 +71,7 @@ func TestAProjectOnANetworkOfDocker(t *testing.T) {
 	r, err := d.run(project("left", "my-app", externalNetwork("shared"), "my_app", "front"), false)
 	require.NoError(t, err)
 	assert.Contains(t, strings.Join(r.Warnings, "\n"), `isn't connected to the one that stack "other" creates`)
+	assert.Contains(t, strings.Join(r.Warnings, "\n"), "`orch stack stop`")
 	task := api.TaskNames{Slot: "2"}.FillSpec(d.declared("left").Task)
 	assert.Equal(t, []string{"shared", "_shared"}, task.Networks)
 	assert.Subset(t, task.DockerAliases, []string{"my_app", "front", "left-my_app-2", "left_my_app_2", "left_my_app"})
@@ -121,4 +123,38 @@ func TestTheSparePortOfDNSNeedsAGrantUnlessAStackHasIt(t *testing.T) {
 	assert.ErrorContains(t, d.deploy(publishing("web:1")), "port:20053")
 	d.must(publishing("web:1"))
 	assert.NoError(t, d.deploy(publishing("web:2")))
+}
+
+func TestARollbackFindsTheNetworkThatHasReplacedDockers(t *testing.T) {
+	for _, c := range []struct{ isReleased, isOneService bool }{{}, {true, false}, {false, true}} {
+		d := newConfinedDesk(t)
+		d.withDockerNetworks("edge")
+		for _, first := range []*api.StackSpec{
+			project("site", "app", externalNetwork("edge")), project("proxy", "proxy", externalNetwork("edge")),
+		} {
+			if first.Services[0].Task.Env = map[string]string{"V": "1"}; c.isReleased {
+				first.Services[0].ComposeProject = ""
+			}
+			d.must(first)
+		}
+		require.NoError(t, d.world.Advance(time.Minute))
+		d.withDockerNetworks()
+		d.must(project("proxy", "proxy", &api.NetworkSpec{Name: "front", ComposeName: "edge"}))
+		d.must(project("site", "app", externalNetwork("edge")))
+		require.NoError(t, d.world.Advance(time.Minute))
+		for stack, network := range map[string]string{"site": "proxy/front", "proxy": "front"} {
+			var err error
+			if id := stack + "/" + d.declared(stack).Name; c.isOneService {
+				_, err = d.RollbackService(d.Context(), connect.NewRequest(&api.RollbackServiceRequest{Service: id}))
+			} else {
+				_, err = d.RollbackStack(d.Context(), connect.NewRequest(&api.RollbackStackRequest{Stack: stack}))
+			}
+			require.NoError(t, err, c)
+			svc := d.declared(stack)
+			assert.Equal(t, "1", svc.Task.Env["V"])
+			assert.Equal(t, []string{network}, svc.Task.Networks)
+			assert.Equal(t, map[string]string{network: "edge"}, svc.NetworkNames)
+			assert.Equal(t, stack, svc.ComposeProject)
+		}
+	}
 }

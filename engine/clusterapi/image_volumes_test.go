@@ -12,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 )
 
 // publish gives a tag a digest and VOLUMEs.
@@ -145,4 +146,30 @@ func TestTheVolumeOfAnImageNeedsATaskToStop(t *testing.T) {
 	require.ErrorContains(t, d.refusal(), "in its rollback")
 	svc.Replicas, svc.Rollback.MinAvailable = 2, "1"
 	require.NoError(t, d.refusal())
+}
+
+func TestARollbackKeepsTheVolumesOfImages(t *testing.T) {
+	for _, isWholeStack := range []bool{true, false} {
+		d := newDesk(t)
+		d.publish("db:1", "/data")
+		d.declare(api.PullMissing, "db:1")
+		d.stack.Services[0].Update = &api.RolloutPolicy{Order: api.OrderStartFirst, Parallelism: "1"}
+		d.apply(&api.ApplyRequest{})
+		require.NoError(t, d.world.Advance(time.Minute))
+		d.publish("db:2", "/data")
+		d.keeping("db:2")
+		r, err := d.RollbackService(t.Context(), connect.NewRequest(&api.RollbackServiceRequest{
+			Service: "s/db", Confirm: isWholeStack,
+		}))
+		if require.NoError(t, err); isWholeStack {
+			r, err = d.RollbackStack(t.Context(), connect.NewRequest(&api.RollbackStackRequest{Stack: "s"}))
+		}
+		require.NoError(t, err)
+		require.Empty(t, r.Msg.Detached)
+		require.NoError(t, d.world.Advance(time.Minute))
+		d.keeps("/data")
+		svc := d.View().Service("s/db").Spec
+		require.Equal(t, "db:1", spec.Tag(svc.Task.Image))
+		require.Equal(t, api.OrderStopFirst, state.RollbackPolicy(svc).Order)
+	}
 }

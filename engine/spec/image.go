@@ -13,10 +13,23 @@ func Tag(image string) string {
 	return tag
 }
 
-// Unkept returns a hint about the paths where an image keeps data and its service mounts nothing.
-func Unkept(paths []string) string {
-	return fmt.Sprintf("its image's data in %s is deleted with each task: mount a volume there, or tmpfs() if it may "+
-		"be lost", strings.Join(paths, " and "))
+// ComposeLabel is the label of a stack that is run from a Compose file. Its value is the project's name.
+const ComposeLabel = "compose.project"
+
+// IsFromComposeFile reports whether a stack, which may be nil, was declared by a Compose file instead of a playbook.
+func IsFromComposeFile(s *api.StackSpec) bool {
+	file, _, _ := strings.Cut(strings.ToLower(s.GetOrigin()), ":")
+	return strings.HasSuffix(file, ".yml") || strings.HasSuffix(file, ".yaml")
+}
+
+// Unkept returns a hint about the paths where an image keeps data and its service mounts nothing. stack may be nil.
+func Unkept(stack *api.StackSpec, paths []string) string {
+	advice := ": mount a volume there, or tmpfs() if it may be lost"
+	if IsFromComposeFile(stack) {
+		advice = ", as an earlier version of orch deployed it; the next change of the service's image or environment " +
+			"gives it a volume, and asks before it deletes the present data"
+	}
+	return fmt.Sprintf("its image's data in %s is deleted with each task%s", strings.Join(paths, " and "), advice)
 }
 
 // Moves reports whether a task's image comes from a registry and is named by a tag alone, which may

@@ -22,7 +22,8 @@ const CorrectedSet = 12
 // findReleased sets Released and Unchanged for a first import.
 func (t *Target) findReleased() {
 	for _, s := range t.Stack.GetServices() {
-		if s.Labels[correctedLabel] == "" {
+		// A rollback to the translation of 0.1.0 keeps the volumes of VOLUMEs, which that translation would drop.
+		if s.Labels[correctedLabel] == "" && len(spec.KeptPaths(s.Task)) == 0 {
 			t.Released = append(t.Released, s.Name)
 		}
 	}

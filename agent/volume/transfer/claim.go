@@ -129,7 +129,8 @@ func (n *Node) checkUnused(v *api.Volume, dir, mark string) error {
 			return fmt.Errorf("%s and %s are the same folder on the target: give each its own", dir, other.Name())
 		}
 		if mark == v.Mark {
-			return fmt.Errorf("%s is the same folder on both nodes: declare it with pin = False instead", v.Name())
+			return fmt.Errorf("%s is the same folder on both nodes: declare it with pin = False instead "+
+				"(Compose: x-orch-pin: false)", v.Name())
 		}
 	}
 	if err := unix.Access(dir, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/internal/span"
 )
 
@@ -30,6 +31,9 @@ func readable(kind string, f *api.FieldChange) *api.FieldChange {
 	from, to := api.ReadableUrls(f.Old), api.ReadableUrls(f.New)
 	if from == to { // a service's url() has replaced the same text, or the reverse
 		from, to = f.Old, f.New
+	}
+	if strings.HasPrefix(path, "task.mounts") { // as in the names of volumes
+		from, to = spec.Shown(from), spec.Shown(to)
 	}
 	return &api.FieldChange{Path: path, Old: jsonText(from, field), New: jsonText(to, field), Origin: f.Origin}
 }

@@ -21,6 +21,7 @@ func TestPlansShowNoJSON(t *testing.T) {
 			`update.params: bake = "60s", n = 9007199254740993`},
 		{"update", `{"paramsJson":"{\"a\":null}"}`, `update: params = (a = None)`},
 		{"of.a.newer.engine", `{"a":true}`, `of.a.newer.engine: a = true`},
+		{"task.mounts[/d]", `{"source":"d-${orch:task:slot}"}`, `task.mounts[/d]: source = "d-{slot}"`},
 		{"replicas", `3 or so`, `replicas: 3 or so`},
 	} {
 		change := &api.Change{Kind: api.KindService, Fields: []*api.FieldChange{{Path: c.path, New: c.value}}}

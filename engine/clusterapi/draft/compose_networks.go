@@ -40,11 +40,7 @@ func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
 	if len(externals) > 0 {
 		b.awaitFirstReport(ctx)
 	}
-	c.view = b.View()
-	c.mayFind = func(n *api.Network) bool { return b.MayFindNetwork == nil || b.MayFindNetwork(ctx, c.view, n) }
-	if st := c.view.Stack(c.stack.Name); st != nil && !st.Removed {
-		c.deployed = Effective(c.view, st)
-	}
+	c.look(ctx, b)
 	c.nameOwnNetworks()
 	var problems []error
 	for _, n := range externals {
@@ -57,6 +53,13 @@ func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
 	}
 	d.Warnings = append(d.Warnings, c.warnings...)
 	return nil
+}
+
+// look takes the present state of the cluster.
+func (c *composeNetworks) look(ctx context.Context, b *Builder) {
+	c.view = b.View()
+	c.mayFind = func(n *api.Network) bool { return b.MayFindNetwork == nil || b.MayFindNetwork(ctx, c.view, n) }
+	c.deployed = running(c.view, c.stack.Name)
 }
 
 // isDockerNetwork reports whether a network is declared as one of Docker on which containers have names.
@@ -93,13 +96,18 @@ func (c *composeNetworks) nameOwnNetworks() {
 				"external: true in one of the projects", others[0].Stack, n.ComposeName)
 		} else if nodes := c.nodesWith(n.ComposeName); len(nodes) > 0 {
 			c.warn(n, "Docker on %s also has a network named %q, and the two aren't connected: set external: true "+
-				"to use Docker's, or remove it with `docker network rm %s`",
-				prose.First(maxNamed, nodes), n.ComposeName, n.ComposeName)
+				"to use Docker's, or %s", prose.First(maxNamed, nodes), n.ComposeName, removal(n.ComposeName))
 		}
 		for _, svc := range services {
 			nameNetwork(svc, n.Name, n.ComposeName)
 		}
 	}
+}
+
+// removal says how to remove a network from Docker, which refuses that while containers are on it.
+func removal(name string) string {
+	return fmt.Sprintf("stop the stacks on Docker's network with `orch stack stop` (they are down until you deploy "+
+		"them again), then run `docker network rm %s` on the nodes", name)
 }
 
 func nameNetwork(svc *api.ServiceSpec, inStack, underCompose string) {
@@ -146,8 +154,8 @@ func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 	if nodes := c.nodesWith(n.Name); len(nodes) > 0 {
 		if len(others) > 0 {
 			c.warn(n, "network %q is Docker's network on %s, which isn't connected to the one that stack %q creates: "+
-				"to join that one, run `docker network rm %s` there, and deploy again",
-				n.Name, prose.First(maxNamed, nodes), others[0].Stack, n.Name)
+				"to join that one, %s, and deploy again",
+				n.Name, prose.First(maxNamed, nodes), others[0].Stack, removal(n.Name))
 		}
 		c.useDockers(n)
 		return ""
@@ -164,9 +172,7 @@ func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 			return ""
 		}
 	}
-	mayHaveIt := func(node *api.Node) bool {
-		return slices.ContainsFunc(node.GetFacts().GetRuntimes(), usableDocker) && spec.HasNetwork(node, n.Name)
-	}
+	mayHaveIt := func(node *api.Node) bool { return mayHaveNetwork(node, n.Name) }
 	lacksIt := func(node *api.Node) bool { return !spec.HasNetwork(node, n.Name) }
 	nodes := c.view.Nodes()
 	if problem == "" && (slices.ContainsFunc(nodes, mayHaveIt) || !slices.ContainsFunc(nodes, lacksIt)) {
@@ -177,6 +183,11 @@ func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 		"creates it first, or run `docker network create %s` on the nodes, which notice it within 10s. If an earlier "+
 		"version of orch deployed that project, set attachable: true on its network, and deploy it again",
 		n.Name, n.Name))
+}
+
+// mayHaveNetwork reports whether a node has Docker, and that has a network or doesn't report its networks.
+func mayHaveNetwork(node *api.Node, name string) bool {
+	return slices.ContainsFunc(node.GetFacts().GetRuntimes(), usableDocker) && spec.HasNetwork(node, name)
 }
 
 // join puts services on the network of another stack instead of n.
@@ -209,8 +220,8 @@ func (c *composeNetworks) useDockers(n *api.NetworkSpec) {
 	}
 	if len(c.view.Nodes()) > 1 {
 		c.warn(n, "network %q is Docker's, so it ends at each node: the services of this stack reach each other on "+
-			"any node, but other stacks and containers only on the same one. To connect stacks across nodes, remove "+
-			"it from Docker, and let one project create it with name: %s instead of external: true", n.Name, n.Name)
+			"any node, but other stacks and containers only on the same one. To connect stacks across nodes, %s, "+
+			"and let one project create it with name: %[1]s instead of external: true", n.Name, removal(n.Name))
 	}
 }
 

@@ -40,6 +40,7 @@ type detachment struct {
 	isRemoved   bool       // the service is
 	isUnpinned  bool       // the source stays, but tasks may run on other nodes
 	isElsewhere bool       // the source stays, but the service may not run where its copy is
+	isNowFolder bool       // a folder of configs takes the place of a volume
 	startsEmpty bool
 	emptyKeys   []string // of the slots that start empty, if others don't
 }
@@ -155,10 +156,21 @@ func (c *mountCheck) changed(svc, next *api.ServiceSpec, m *api.Mount) detachmen
 	switch {
 	case x.movedTo != "" && mentions(next.Task, x.movedTo) && !mentions(svc.Task, x.movedTo): // the program follows
 		x.startsEmpty = false
+	case m.FromImage && !next.Task.GetKeepImageVolumes() && !hasFileAt(next.Task, x.target): // it may still write there
+	case x.instead == nil && c.becomesFolder(m, next):
+		x.isNowFolder = true
 	case x.instead == nil && (m.ReadOnly || c.isRollback || hasFileAt(next.Task, x.target)): // it expects no data there
 		x.startsEmpty = false
 	}
 	return x
+}
+
+// becomesFolder reports whether next has a whole folder of configs in the place of a read-only volume whose data didn't
+// come from such a folder.
+func (c *mountCheck) becomesFolder(m *api.Mount, next *api.ServiceSpec) bool {
+	isThere := func(f *api.FileRef) bool { return f.Folder == path.Clean(m.Target) }
+	return m.Type == api.MountVolume && m.ReadOnly && !c.isRollback &&
+		len(spec.DeclaredVolume(c.old, m.Source).GetFiles()) == 0 && slices.ContainsFunc(next.Task.Configs, isThere)
 }
 
 // outOfReach completes x if a service that takes the place of svc may not run on a node where svc has its copy. Under

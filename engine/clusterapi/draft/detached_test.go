@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
@@ -141,6 +142,10 @@ func TestAMountOverAnImagesVolumeStartsEmpty(t *testing.T) {
 		return EmptyStarts(d.Detached(w.State.View(), func(*api.Volume) *api.HostVolume { return nil }))
 	}
 	require.Empty(t, detached("db data x2"))
+	plan := &Draft{Release: &api.Release{Stack: "app", Spec: app("db data")}, onlyPlan: true}
+	plan.Release.Spec.Origin = "compose.yml:1:1"
+	plan.noteUnkept(w.State.View())
+	require.Regexp(t, "^note: db: .* /1 is deleted with each task, .* next change", strings.Join(plan.Warnings, ""))
 	got := detached("db data pg")
 	require.Len(t, got, 1)
 	require.Contains(t, got[0].Advice, "`orch cp app/db.1:/1 FOLDER`")
@@ -221,5 +226,53 @@ func TestChangesSayWhatIsKept(t *testing.T) {
 	for _, c := range changes {
 		require.Equal(t, api.ChangeDelete, c.Action)
 		require.Equal(t, c.Name != "gone", c.Kept, c)
+	}
+}
+
+func TestLeavingDataThatNoPlaybookDeclares(t *testing.T) {
+	fromImage := func(text string) *api.StackSpec {
+		stack := app(text)
+		stack.Services[0].Task.Mounts[0].FromImage = true
+		return stack
+	}
+	folder := app("db")
+	folder.Services[0].Task.Configs = []*api.FileRef{{Path: "/0/a", Folder: "/0"}}
+	for name, c := range map[string]struct {
+		runs, next *api.StackSpec
+		rollback   bool
+		want       string
+	}{
+		"a rollback without the volume": {fromImage("db a-SLOT"), app("db"), true, "`orch volume export app/a-1 "},
+		"a renamed service": {fromImage("db a-SLOT"), fromImage("pg b-SLOT"), false,
+			"To keep the data, run `orch volume rename app/a-1 b-1` first."},
+		"renamed replicas": {fromImage("db a-SLOT x2"), fromImage("pg b-SLOT x2"), false,
+			"run `orch volume rename app/a-1 b-1` first, and likewise for each other replica."},
+		"a folder of configs": {app("db a:ro"), folder, false, "add its files to the folder"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := clusterOf(t, c.runs).State.View()
+			if len(v.VolumesOf("app")) == 0 { // as after an import
+				v = clusterOf(t, app("db a"), c.runs).State.View()
+			}
+			d := &Draft{Release: &api.Release{Stack: "app", Spec: c.next}, isRollback: c.rollback}
+			succeed(t, d.resolveVolumes(v))
+			got := EmptyStarts(d.Detached(v, func(*api.Volume) *api.HostVolume { return nil }))
+			require.Len(t, got, 1)
+			require.Contains(t, got[0].Advice, c.want)
+		})
+	}
+}
+
+func TestARollbackOnlyKeepsAVolumeThatHasWorked(t *testing.T) {
+	first, next := app("db"), app("db")
+	spec.KeepPaths(next, next.Services[0], []string{"/data"})
+	w := clusterOf(t, first)
+	_, err := w.Apply(next, "run")
+	succeed(t, err)
+	for _, want := range [][]string{nil, {"/data"}} {
+		d := &Draft{Release: &api.Release{Stack: "app", Spec: app("db")}, isRollback: true}
+		d.carryImageVolumes(w.State.View())
+		require.Equal(t, want, spec.KeptPaths(d.Release.Spec.Services[0].Task))
+		succeed(t, w.Advance(time.Minute))
 	}
 }

@@ -36,6 +36,8 @@ func (c *mountCheck) describe(x detachment) *api.DetachedData {
 	case x.isUnpinned:
 		change = fmt.Sprintf("gets %s at %s, which no longer ties it to a node and may be empty on others",
 			describedName(out.Replacement), x.target)
+	case x.isNowFolder:
+		change = "gets the files of a folder at " + x.target
 	case x.instead == nil:
 	case x.instead.Type == api.MountTmpfs:
 		change = "gets an empty tmpfs at " + x.target
@@ -93,6 +95,10 @@ func (c *mountCheck) advice(x detachment) string {
 		return fmt.Sprintf("To keep the data, let it run on %s, or save it with %s.", c.ledger.NodeName(row), export)
 	case x.movedTo != "":
 		return fmt.Sprintf("Make sure that its program looks for the data at %s, or keep the path.", x.movedTo)
+	case x.isNowFolder:
+		return "If it still needs the data, save it with " + export + ", and add its files to the folder."
+	case x.instead == nil && c.isRollback:
+		return "If it still needs the data, save it with " + export + ", or deploy the earlier version instead."
 	case x.instead == nil || x.instead.Type == api.MountTmpfs:
 		return "If it still needs the data, keep the mount."
 	case !c.isManaged(x.instead):
@@ -128,7 +134,11 @@ func (c *mountCheck) waysToRename(x detachment) (ways []string) {
 	switch {
 	case !rename.IsPossible(c.view, c.next, from, to):
 		return nil
-	case c.isRollback: // its playbook can't be edited
+	case x.instead.FromImage && c.old == nil: // a removed stack's volumes can't be renamed
+		return nil
+	case x.instead.FromImage && api.PerTask(from):
+		return []string{c.renameOfSlots(x, from)}
+	case c.isRollback, x.instead.FromImage: // it has no declaration that can be edited
 	case api.PerTask(from):
 		ways = append(ways, "set the volume's renamed_from to its previous name")
 	default:
@@ -140,6 +150,18 @@ func (c *mountCheck) waysToRename(x detachment) (ways []string) {
 			api.VolumeID(c.next.Name, from), api.TaskNames{Slot: "1"}.Fill(to)))
 	}
 	return ways
+}
+
+// renameOfSlots returns the command that renames the volume of each slot. from has the slot's placeholder.
+func (c *mountCheck) renameOfSlots(x detachment, from string) string {
+	slot := api.TaskNames{Slot: slices.Concat(x.emptyKeys, c.keysOf(x.service), []string{"1"})[0]}
+	way := fmt.Sprintf("run `orch volume rename %s %s` first",
+		api.VolumeID(c.next.Name, c.view.VolumeNames(c.next.Name).Present(slot.Fill(from))),
+		slot.Fill(x.instead.Source))
+	if len(x.rows) > 1 && len(x.emptyKeys) != 1 {
+		way += ", and likewise for each other replica"
+	}
+	return way
 }
 
 // dumpAdvice says how a new volume gets the data from a dump before its service starts, if the old one has dumps.

@@ -8,6 +8,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 )
 
 // imageDefaults returns what services leave to their image, which a has: the health check, and the paths whose data is
@@ -31,8 +32,28 @@ func imageDefaults(services []*api.ServiceSpec, a *api.ImageDigest) []string {
 			})
 		})
 		if len(lost) > 0 {
-			all = append(all, s.Name+": "+spec.Unkept(lost))
+			all = append(all, s.Name+": "+spec.Unkept(nil, lost))
 		}
 	}
 	return all
+}
+
+// noteUnkept adds to the plan of a Compose file which services still wait for the volumes of their images' VOLUMEs. The
+// importer notes the other corrections that wait, but only tasks know this one.
+func (d *Draft) noteUnkept(v state.View) {
+	stack := d.Release.Spec
+	if !d.onlyPlan || !spec.IsFromComposeFile(stack) {
+		return
+	}
+	for _, svc := range stack.Services {
+		if svc.Task.KeepImageVolumes || svc.Mode == api.ModeJob {
+			continue
+		}
+		for t := range v.EachTaskOf(spec.ServiceID(stack.Name, svc.Name)) {
+			if lost := t.Status.GetImageVolumes(); len(lost) > 0 && state.Live(t) {
+				d.Warnings = append(d.Warnings, "note: "+svc.Name+": "+spec.Unkept(stack, lost))
+				break
+			}
+		}
+	}
 }

@@ -25,6 +25,8 @@ func (d *Draft) carryImageVolumes(v state.View) {
 	for _, svc := range stack.Services {
 		if svc.Task.GetKeepImageVolumes() {
 			spec.KeepPaths(stack, svc, spec.KeptPaths(taskOf(old, svc.Name)))
+		} else if d.isRollback {
+			keepInRollback(v, stack, svc)
 		}
 	}
 }

@@ -77,6 +77,7 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	if _, err := b.complete(ctx, d); err != nil {
 		return nil, err
 	}
+	d.noteUnkept(b.View())
 	d.Warnings = append(d.Warnings, missingLabels(b.View(), stack)...)
 	b.awaitFacts(ctx, stack)
 	d.unreachable = unreachable(b.View(), stack)

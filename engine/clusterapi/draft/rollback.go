@@ -49,6 +49,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	if len(v.VolumeSnapshotsOf(stack)) > 0 {
 		d.Snapshots, _ = snapshotsFor(v, r) // only usable ones are worth a mention
 	}
+	b.replaceDockerNetworks(ctx, d, r.Spec)
 	if _, err := b.complete(ctx, d); err != nil {
 		return nil, err
 	}
@@ -101,6 +102,7 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 	d.Release.CausePhrase = phrase.RollbackService(name, from.Number)
 	d.Release.ConfinedTo = cmp.Or(d.Release.ConfinedTo, from.ConfinedTo)
 	d.Release.Origins = map[string]uint64{name: from.Number}
+	b.replaceDockerNetworks(ctx, d, from.Spec)
 	return b.complete(ctx, d)
 }
 

@@ -70,8 +70,9 @@ func (c *dataCheck) changedOptions(old, vol *api.VolumeSpec, rows []*api.Volume,
 	}
 	remove := fmt.Sprintf("run `orch stack rm %s`, `orch volume rm %s` and `orch volume purge %[2]s`", c.stack.Name, id)
 	c.report(isRollback || was == declared, vol.Origin, "%s exists%s with another driver or other options, which "+
-		"Docker can't change, so its data stays where it is: restore the previous ones, or give the volume a new "+
-		"name and copy the data. To keep the name instead, save the data, %s, and deploy again",
+		"Docker can't change, so its data stays where it is: give the volume a new name and copy the data, or "+
+		"restore the previous ones. To keep the name instead, save the data, %s, and deploy again; that takes the "+
+		"stack down, and only works while no other stack uses its networks or services",
 		describedName(vol.Name), where, remove)
 }
 

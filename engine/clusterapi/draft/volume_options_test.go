@@ -52,6 +52,7 @@ func TestOptionsOfAnExistingVolume(t *testing.T) {
 			if err := d.checkData(fork.View()); err != nil {
 				got = refused
 				require.ErrorContains(t, err, "`orch volume rm app/data`")
+				require.Regexp(t, "give the volume a new name.* only works while no other stack", err.Error())
 			} else if len(d.Warnings) > 0 {
 				got = warned
 			}
