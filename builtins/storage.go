@@ -2,6 +2,7 @@ package builtins
 
 import (
 	"path"
+	"strings"
 
 	"go.starlark.net/starlark"
 
@@ -189,14 +190,22 @@ var tmpfsFunc = &Func{
 		{Name: "mode", Kind: intKind(1, 0o7777), Default: "None", Doc: "Permissions; None means 0o1777."},
 		{Name: "uid", Kind: countKind, Default: "0", Doc: "Numeric user that owns its folder."},
 		{Name: "gid", Kind: countKind, Default: "0", Doc: "Numeric group that owns its folder."},
-		{Name: "options", Kind: list(choice(api.TmpfsFlags...)), Default: "[]",
-			Doc: `Mount options, such as "exec". The default is nosuid and nodev, and for containers also noexec.`},
+		{Name: "options", Kind: list(textKind), Default: "[]",
+			Doc: "Mount options: " + api.TmpfsFlags + ". The default is nosuid and nodev, and for containers also " +
+				"noexec."},
 	},
 	Example: `tmpfs("/tmp", size = "64Mi")`,
 	build: func(c *call) (starlark.Value, error) {
 		m := &api.Mount{Type: api.MountTmpfs, Target: c.str("target"), Size: get[int64](c, "size"), Origin: c.origin()}
 		m.Mode, m.Flags = uint32(c.int("mode")), c.strings("options")
 		m.Uid, m.Gid = uint32(c.int("uid")), uint32(c.int("gid"))
+		for _, flag := range m.Flags {
+			if !api.IsTmpfsFlag(flag) {
+				c.errorf("options", "there is no option %q: use %s", flag, api.TmpfsFlags)
+			} else if m.Size > 0 && strings.HasPrefix(flag, "size=") {
+				c.errorf("options", "%q contradicts size: leave one out", flag)
+			}
+		}
 		return c.made("mount", m.Target, m, nil), nil
 	},
 }

@@ -6,12 +6,20 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
 
-// TmpfsFlags are the values of Mount.flags.
-var TmpfsFlags = strings.Fields("exec noexec suid nosuid dev nodev noatime nodiratime relatime strictatime")
+var tmpfsFlag = regexp.MustCompile(`^(ro|(no)?(exec|suid|dev)|(no|nodir|rel|strict)atime|size=[1-9][0-9]{0,2}%|` +
+	`nr_inodes=[0-9]{1,10}[kKmMgG]?)$`)
+
+// TmpfsFlags lists the values of Mount.flags, for people.
+const TmpfsFlags = "ro, exec, noexec, suid, nosuid, dev, nodev, noatime, nodiratime, relatime, strictatime, " +
+	"size=NUMBER% and nr_inodes=NUMBER"
+
+// IsTmpfsFlag reports whether Mount.flags may have an option.
+func IsTmpfsFlag(option string) bool { return tmpfsFlag.MatchString(option) }
 
 // IsBindVolume reports whether a volume's driver and options make it a folder of the host, which is its option device.
 func IsBindVolume(driver string, options map[string]string) bool {

@@ -3,7 +3,6 @@ package spec
 import (
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 
 	"orch/engine/api"
@@ -48,7 +47,7 @@ func (v *validator) files() {
 		}
 		for _, m := range s.Task.GetMounts() {
 			for _, flag := range m.Flags {
-				if !slices.Contains(api.TmpfsFlags, flag) {
+				if !api.IsTmpfsFlag(flag) {
 					v.problem(firstOf(m.Origin, s.Origin), "service %q: tmpfs has no option %q", s.Name, flag)
 				}
 			}

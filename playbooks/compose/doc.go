@@ -45,6 +45,8 @@ type Found struct {
 	More  bool   // the folder has more than a playbook should have
 	// TooLarge is set for a file that was not read because of its size, and says so. It counts as a folder with More.
 	TooLarge error
+	// Limit is set for a folder that has no Tree although it has files, and says what it may have.
+	Limit string
 	// Tree is nil for a file, and for a folder that has too much or no file.
 	Tree *Tree
 }

@@ -21,6 +21,7 @@ const earlierLabel = "compose.earlier"
 // cluster keeps for Stack.
 func (t *Target) FindEarlier(releases []*api.Release) {
 	t.findReleased()
+	t.releases = releases
 	isSuccess := func(r *api.Release) bool { return r.Outcome == api.OutcomeSucceeded }
 	t.hasSucceeded = slices.ContainsFunc(releases, isSuccess)
 	if labels := t.Stack.GetLabels(); labels[projectLabel] != "" {
@@ -29,18 +30,12 @@ func (t *Target) FindEarlier(releases []*api.Release) {
 	}
 	// A playbook that calls compose() has no labels of ours, so the age of its releases has to tell.
 	isEarlier := func(r *api.Release) bool { return r.CausePhrase == nil }
-	if t.Stack != nil && (isFromFile(t.Stack) || slices.ContainsFunc(releases, isEarlier)) {
+	if t.Stack != nil && (spec.IsFromComposeFile(t.Stack) || slices.ContainsFunc(releases, isEarlier)) {
 		t.Untouched = true
 		for _, s := range t.Stack.Services {
 			t.Earlier = append(t.Earlier, s.Name)
 		}
 	}
-}
-
-// isFromFile reports whether a stack was declared by a Compose file instead of a playbook.
-func isFromFile(s *api.StackSpec) bool {
-	file, _, _ := strings.Cut(strings.ToLower(s.Origin), ":")
-	return strings.HasSuffix(file, ".yml") || strings.HasSuffix(file, ".yaml")
 }
 
 // Deferred counts the services and stacks that keep an older translation.

@@ -102,7 +102,19 @@ func (im *importer) found(d *store) *Found {
 // bindLocal mounts a path of the project from the node.
 func (im *importer) bindLocal(s *service, m mounted, d *store, was *api.Mount) {
 	here := im.options.Target.Local
-	if !here {
+	switch limit := limitOf(im.found(d)); {
+	case limit != "" && was == nil && im.wasConfigs(d, m):
+		if !here {
+			im.problem(m.at, "%s is deployed as configs, but has outgrown them (%s): copy it into the image, or put "+
+				"it on the nodes and name its absolute path there, outside the project's folder", m.value, limit)
+		} else {
+			im.note(m.at, "%s has outgrown configs (%s), so it is mounted from this machine", m.value, limit)
+		}
+	case here:
+	case limit != "" && d.path != ".":
+		im.note(m.at, "%s has to exist on the node, because orch can't send it along (%s): copy it there, or use a "+
+			"volume", m.value, limit)
+	default:
 		im.note(m.at, "%s has to exist on the node: copy it there, or use a volume", m.value)
 	}
 	// On another node, an empty folder must not stand in for the project's files. A task that writes stays on its node.
@@ -110,6 +122,29 @@ func (im *importer) bindLocal(s *service, m mounted, d *store, was *api.Mount) {
 		im.isBindOf(was, d) && was.Create && (here || !m.readOnly))
 	im.noteChange(m, im.onHost(d.path))
 	im.addBind(s, m, im.inFolder(d.path))
+}
+
+// limitOf returns the limit that keeps a file or folder from becoming configs, or "".
+func limitOf(f *Found) string {
+	switch {
+	case f == nil:
+	case f.TooLarge != nil:
+		return f.TooLarge.Error()
+	case f.Limit != "":
+		return "a folder may have " + f.Limit
+	}
+	return ""
+}
+
+// wasConfigs reports whether the deployed stack has a path of the project as configs in the place of a mount.
+func (im *importer) wasConfigs(d *store, m mounted) bool {
+	st := im.storage()
+	isOfIt := func(c *api.FileRef) bool {
+		name, isBelow := strings.CutPrefix(path.Clean(c.Path), m.place.target+"/")
+		return c.Folder == m.place.target || !isBelow && name == m.place.target ||
+			isBelow && im.open(path.Join(im.atHome(d.path), name)) != nil
+	}
+	return st.hadConfigs(m.place) && slices.ContainsFunc(st.deployed[m.place.service].Task.Configs, isOfIt)
 }
 
 // noteVolume says how the volume that replaces a folder differs from it.

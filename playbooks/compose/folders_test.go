@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -98,5 +99,68 @@ func TestARelativeDeviceIsInTheProject(t *testing.T) {
 	} {
 		got := d.run(t, compose.Target{}, "a: store:/d", "volumes: {store: {driver_opts: "+options+"}}")
 		require.Equal(t, want, got.stack.Volumes[0].Options["device"])
+	}
+}
+
+func TestAFolderOfConfigsMustNotOutgrowThem(t *testing.T) {
+	d := newDisk(t, "site/0", "other/0")
+	const service = "a: ./site:/s:ro"
+	stacks := []*api.StackSpec{
+		d.run(t, compose.Target{}, service).stack, d.run(t, compose.Target{OldEngines: true}, service).stack,
+	}
+	for i := range 17 {
+		d.write(t, fmt.Sprint("site/", i))
+	}
+	for _, stack := range stacks {
+		_, err := d.try(t, compose.Target{Stack: stack}, service)
+		require.ErrorContains(t, err, "at most 16 files")
+		require.ErrorContains(t, err, "copy it into the image")
+		require.Equal(t, "bind ./site ro", d.run(t, compose.Target{Stack: stack, Local: true}, service).at["a:/s"])
+	}
+	unrelated := d.run(t, compose.Target{}, "a: ./other/0:/s/x:ro").stack
+	require.Regexp(t, "has to exist on the node.* at most 16 files",
+		d.run(t, compose.Target{Stack: unrelated}, service).notes)
+}
+
+func TestAnEmptyReadOnlyFolderGetsItsFilesLater(t *testing.T) {
+	d := newDisk(t)
+	const service = "a: ./certs:/c:ro"
+	target := compose.Target{Stack: d.run(t, compose.Target{}, service).stack}
+	written := d.run(t, compose.Target{}, "a: ./certs:/c").stack
+	d.write(t, "certs/a.pem")
+	require.Equal(t, map[string]string{"a:/c/a.pem": "config certs/a.pem"}, d.run(t, target, service).at)
+
+	released := target
+	released.Released = []string{"a"}
+	require.Equal(t, "volume certs ro", d.run(t, released, service).at["a:/c"])
+	target.FindEarlier([]*api.Release{{Spec: written, CausePhrase: &api.Phrase{}}})
+	target.Earlier = nil
+	require.Equal(t, "volume certs ro", d.run(t, target, service).at["a:/c"])
+}
+
+func TestAServiceWithAnImagesVolumeIsCorrected(t *testing.T) {
+	target := compose.Target{Stack: deployed("a:/d volume a-d")} // as after a rollback to what 0.1.0 has deployed
+	target.Stack.Services[0].Task.Mounts[0].FromImage = true
+	target.FindEarlier(nil)
+	require.True(t, newDisk(t).run(t, target, "a: ").stack.Services[0].Task.KeepImageVolumes)
+}
+
+func TestOptionsOfATmpfs(t *testing.T) {
+	d := newDisk(t)
+	got := d.run(t, compose.Target{}, `a: {type: tmpfs, target: /a, read_only: true}], `+
+		`tmpfs: ["/b:size=10%,nr_inodes=5k,ro", "/c:ro,rw,sync,nosymfollow"`)
+	flags := map[string][]string{}
+	for _, m := range got.stack.Services[0].Task.Mounts {
+		flags[m.Target] = slices.Sorted(slices.Values(m.Flags))
+	}
+	require.Equal(t, map[string][]string{"/a": {"ro"}, "/b": {"nr_inodes=5k", "ro", "size=10%"}, "/c": nil}, flags)
+	require.Contains(t, got.notes, "to do: a: tmpfs has no option nosymfollow")
+	require.NotContains(t, got.notes, "to do: a: tmpfs has no option sync")
+}
+
+func TestAVolumeOfOneLetter(t *testing.T) {
+	for _, volume := range []string{"t:/t", "t:/t:ro"} {
+		_, err := newDisk(t).try(t, compose.Target{}, "a: "+volume, "volumes: {t: }")
+		require.ErrorContains(t, err, "give the volume a longer name")
 	}
 }

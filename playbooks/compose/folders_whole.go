@@ -15,7 +15,11 @@ import (
 // kindOf decides what a mount of a project's path becomes. was is the mount in its place in the deployed stack, or nil.
 func (im *importer) kindOf(s *service, d *store, m mounted, was *api.Mount) mountKind {
 	released := im.releasedKind(d, m, was)
-	if kind := im.folderKind(d, was, released); kind != released && !im.defersTask(s, m.at, "") {
+	kind, what := im.folderKind(d, was, released), ""
+	if kind == asConfigs && released == asVolume {
+		what = "a volume hides the files of " + m.value
+	}
+	if kind != released && !im.defersTask(s, m.at, what) {
 		return kind
 	}
 	return released
@@ -38,6 +42,8 @@ func (im *importer) folderKind(d *store, was *api.Mount, released mountKind) mou
 		return released
 	case released == asVolume && !d.written && (was.GetType() != api.MountVolume || im.hasFiles(was.Source)):
 		return asConfigs
+	case released == asVolume && !d.written && !im.isSharedWithOthers(d) && !im.options.Target.hasWritten(was.Source):
+		return asConfigs // it was empty at first
 	case released != asBind || d.bound || im.isSharedWithOthers(d):
 		return released
 	case !d.written:

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/internal/prose"
 )
 
@@ -21,7 +22,7 @@ func (im *importer) stack() string {
 }
 
 // projectLabel is the label of a stack that names its Compose project. Earlier versions of orch didn't set it.
-const projectLabel = "compose.project"
+const projectLabel = spec.ComposeLabel
 
 // keepsFormerName reports whether the project is deployed under its FormerName, which is not its Name.
 func (im *importer) keepsFormerName() bool {

@@ -2,6 +2,7 @@ package compose
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -121,6 +122,9 @@ func shortVolume(t text) map[string]any {
 	return m
 }
 
+// drive matches what Compose's parser reads as a path of Windows.
+var drive = regexp.MustCompile(`^(\./)?[a-zA-Z]:(/|$)`)
+
 func (im *importer) mount(s *service, m mounted) {
 	im.checkSource(s, m)
 	switch {
@@ -131,11 +135,15 @@ func (im *importer) mount(s *service, m mounted) {
 		}
 		im.addMount(s, m, fn("mount", c, m.target))
 	case m.kind == "tmpfs":
-		if m.readOnly {
-			im.note(m.at, "the tmpfs %s can't be read-only", m.place.target)
+		c := fn("tmpfs", m.target).with("size", m.size).with("mode", m.mode)
+		if m.readOnly && !im.defersTask(s, m.at, "the tmpfs "+m.place.target+" isn't read-only") {
+			c.with("options", texts([]string{"ro"}))
 		}
 		m.readOnly = false
-		im.addMount(s, m, fn("tmpfs", m.target).with("size", m.size).with("mode", m.mode))
+		im.addMount(s, m, c)
+	case !path.IsAbs(m.place.target) && (drive.MatchString(m.place.target) || drive.MatchString(m.value)):
+		im.problem(m.at, "a volume whose name is one letter is taken for a Windows drive: give the volume a longer "+
+			"name")
 	case m.kind != "bind" && m.kind != "volume":
 		im.todo(m.at, "%s can't be mounted as %s", m.value, m.kind)
 	case m.isAnonymous():

@@ -10,6 +10,9 @@ import (
 	"orch/engine/spec"
 )
 
+// tuningOptions are the options that orch drops from a tmpfs without making it less safe.
+var tuningOptions = strings.Fields("sync async dirsync atime diratime norelatime nostrictatime mand nomand mpol huge")
+
 // tmpfs reads PATH or PATH:OPTIONS.
 func (im *importer) tmpfs(s *service, at []string, v any) {
 	for _, x := range listOf(v) {
@@ -19,7 +22,15 @@ func (im *importer) tmpfs(s *service, at []string, v any) {
 		for _, o := range strings.Split(options, ",") {
 			isDeferred := func() bool { return im.defersTask(s, at, "the tmpfs option "+o+" has no effect") }
 			switch key, value, _ := strings.Cut(o, "="); {
-			case o == "", o == "rw", o == "defaults":
+			case o == "", o == "defaults":
+			case o == "rw":
+				flags = slices.DeleteFunc(flags, func(flag string) bool { return flag == "ro" })
+			case key == "nr_inodes", key == "size" && strings.HasSuffix(plainText(im, text(value)), "%"):
+				if o = key + "=" + im.fixed(at, text(value)); !api.IsTmpfsFlag(o) {
+					im.problem(at, "the tmpfs option %s is invalid: write it like size=10%% or nr_inodes=5k", o)
+				} else if !isDeferred() {
+					flags = append(flags, o)
+				}
 			case key == "size":
 				c.with("size", im.size(at, text(value)))
 			case key == "mode":
@@ -30,8 +41,10 @@ func (im *importer) tmpfs(s *service, at []string, v any) {
 				}
 			case o == "noexec", o == "nosuid", o == "nodev": // Docker's defaults
 				flags = slices.DeleteFunc(flags, func(flag string) bool { return "no"+flag == o })
-			case !slices.Contains(api.TmpfsFlags, o):
+			case slices.Contains(tuningOptions, key):
 				im.note(at, "tmpfs has no option %s", o)
+			case !api.IsTmpfsFlag(o):
+				im.todo(at, "tmpfs has no option %s: remove it if the mount is safe without it", o)
 			case !isDeferred():
 				flags = append(flags, o)
 			}

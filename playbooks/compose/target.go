@@ -1,6 +1,10 @@
 package compose
 
-import "orch/engine/api"
+import (
+	"slices"
+
+	"orch/engine/api"
+)
 
 // Target is what an import knows about the cluster that the project is deployed to. With it, a deployed stack keeps its
 // volumes, its secrets and the kinds of its mounts. The zero value is an unknown cluster.
@@ -32,7 +36,8 @@ type Target struct {
 	// OldEngines means that the cluster's command set is below CorrectedSet.
 	OldEngines bool
 
-	hasSucceeded bool // a release of Stack has
+	releases     []*api.Release // of Stack, as far as they are kept
+	hasSucceeded bool           // a release of Stack has
 
 	secrets map[string]*api.SecretSpec // of Stack, once they are needed
 	tasks   map[string]*api.TaskSpec
@@ -62,4 +67,16 @@ func (t *Target) declares(name string, external bool) bool {
 	}
 	s := t.secrets[name]
 	return s != nil && s.External == external
+}
+
+// hasWritten reports whether Stack, or one of its releases that are kept, lets a task write to a volume.
+func (t *Target) hasWritten(volume string) bool {
+	writes := func(m *api.Mount) bool { return m.Source == volume && !m.ReadOnly }
+	services := slices.Clone(t.Stack.GetServices())
+	for _, r := range t.releases {
+		services = append(services, r.Spec.GetServices()...)
+	}
+	return slices.ContainsFunc(services, func(s *api.ServiceSpec) bool {
+		return slices.ContainsFunc(s.Task.GetMounts(), writes)
+	})
 }

@@ -23,8 +23,9 @@ type bind struct {
 	Flags          []string
 }
 
-// tmpfsFlags has what each of api.TmpfsFlags sets and clears.
+// tmpfsFlags has what each of api.TmpfsFlags without a value sets and clears.
 var tmpfsFlags = map[string]struct{ set, clear uintptr }{
+	"ro":   {set: unix.MS_RDONLY},
 	"exec": {clear: unix.MS_NOEXEC}, "noexec": {set: unix.MS_NOEXEC},
 	"suid": {clear: unix.MS_NOSUID}, "nosuid": {set: unix.MS_NOSUID},
 	"dev": {clear: unix.MS_NODEV}, "nodev": {set: unix.MS_NODEV},
@@ -85,6 +86,9 @@ func (e *mounter) mount(b bind) error {
 		}
 		flags := uintptr(unix.MS_NOSUID | unix.MS_NODEV)
 		for _, name := range b.Flags {
+			if strings.Contains(name, "=") {
+				opts += "," + name
+			}
 			flags = flags&^tmpfsFlags[name].clear | tmpfsFlags[name].set
 		}
 		if b.ReadOnly {

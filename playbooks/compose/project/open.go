@@ -2,6 +2,7 @@ package project
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 
@@ -59,7 +60,10 @@ func open(dir, path string) *compose.Found {
 		found.Files = append(found.Files, f)
 		return nil
 	})
-	found.More = err != nil
+	if found.More = err != nil; found.Tree == nil && (found.More || len(found.Files) > 0) {
+		found.Limit = fmt.Sprintf("at most %d files, each readable and no larger than %d MiB, and %d entries in all",
+			maxFiles, maxSize>>20, maxEntries)
+	}
 	return found
 }
 
