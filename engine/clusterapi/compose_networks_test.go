@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/state"
 )
 
 // project returns the stack of a Compose file with one service on one network.
@@ -109,7 +110,16 @@ func TestATeamsNamesNeedGrantsOnceOthersJoinItsNetwork(t *testing.T) {
 	require.NoError(t, d.deploy(project("s2", "app", externalNetwork("s1_default"))))
 	d.must(project("admin", "web", externalNetwork("s1_default")))
 	assert.ErrorContains(t, d.deploy(project("s2", "db", externalNetwork("s1_default"))), "alias:db")
-	assert.ErrorContains(t, d.deploy(project("s1", "db", &api.NetworkSpec{Name: "default"})), "alias:db")
+	assert.NoError(t, d.deploy(project("s1", "db", &api.NetworkSpec{Name: "default"})), "the network's owner")
+}
+
+func TestANetworkThatWasSharedBeforeNeedsNoNewGrant(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.withDockerNetworks()
+	d.allow(&api.Allowance{Grants: []string{"network:open/*"}})
+	d.must(project("open", "db", &api.NetworkSpec{Name: "default", Shared: true}))
+	require.NoError(t, d.deploy(project("s1", "web", externalNetwork("open/default"))))
+	assert.Empty(t, state.NamedSince(d.View().Service("s1/web")), "its name stays within its stack")
 }
 
 func TestTheSparePortOfDNSNeedsAGrantUnlessAStackHasIt(t *testing.T) {

@@ -27,14 +27,14 @@ func (w *writer) noteNames(svc *api.Service, declared *api.ServiceSpec) {
 	svc.NamedSince = since
 }
 
-// NamedSince returns a service's NamedSince for the networks that its spec is on.
+// NamedSince returns a service's NamedSince for the networks that its spec is on and knows by their names under Compose.
 func NamedSince(svc *api.Service) map[string]int64 {
 	if svc.Spec.GetComposeProject() == "" {
 		return nil
 	}
 	since := maps.Clone(svc.NamedSince)
 	maps.DeleteFunc(since, func(name string, _ int64) bool {
-		return !slices.Contains(svc.Spec.Task.GetNetworks(), name)
+		return !slices.Contains(svc.Spec.Task.GetNetworks(), name) || svc.Spec.NetworkNames[name] == ""
 	})
 	return since
 }

@@ -23,10 +23,9 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	},
 	"NotifySpec": {elsewhere: "name", harmless: "job on format template"}, // it names a secret or a job of the stack
 	"ServiceSpec": {
-		examined:  "task ports depends_on labels routes alerts aliases compose_project",
+		examined:  "task ports depends_on labels routes alerts aliases network_names",
 		elsewhere: "mode replicas autoscale job update rollback", // CheckLimits; strategies' probes when they connect
-		// network_names only adds a suffix for the client that has declared it.
-		harmless: "name placement restart reschedule_after at_most_one folder_copies network_names serve_unready",
+		harmless: "name placement restart reschedule_after at_most_one folder_copies compose_project serve_unready",
 	},
 	"AutoscaleSpec": {
 		elsewhere: "max policy params_json", // CheckLimits; the probes of policies when they connect

@@ -67,7 +67,11 @@ func (f *finder) aliases(svc *api.ServiceSpec) {
 		return
 	}
 	names := svc.Aliases
-	if svc.ComposeProject != "" { // its own name resolves for the services of other projects, too
+	// On a network that it has joined by its name under Compose, its own name resolves for other projects, too. Whoever
+	// joins a network trusts the names of its owner.
+	if slices.ContainsFunc(svc.Task.GetNetworks(), func(name string) bool {
+		return spec.Find(f.stack.GetNetworks(), name).GetExternal() && svc.NetworkNames[name] != ""
+	}) {
 		names = append([]string{svc.Name}, names...)
 	}
 	for _, name := range names {
