@@ -3,6 +3,7 @@ package clusterapi_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/assert"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/state"
 )
 
 // project returns the stack of a Compose file with one service on one network.
@@ -70,6 +72,7 @@ func TestAProjectOnANetworkOfDocker(t *testing.T) {
 	r, err := d.run(project("left", "my-app", externalNetwork("shared"), "my_app", "front"), false)
 	require.NoError(t, err)
 	assert.Contains(t, strings.Join(r.Warnings, "\n"), `isn't connected to the one that stack "other" creates`)
+	assert.Contains(t, strings.Join(r.Warnings, "\n"), "`orch stack stop`")
 	task := api.TaskNames{Slot: "2"}.FillSpec(d.declared("left").Task)
 	assert.Equal(t, []string{"shared", "_shared"}, task.Networks)
 	assert.Subset(t, task.DockerAliases, []string{"my_app", "front", "left-my_app-2", "left_my_app_2", "left_my_app"})
@@ -89,10 +92,79 @@ func TestTeamsAndTheNetworksOfProjects(t *testing.T) {
 	assert.ErrorContains(t, d.deploy(project("s3", "web", externalNetwork("open_default"))), "network:open/default")
 	d.allow(&api.Allowance{Grants: []string{"network:infra/*", "network:open/*"}})
 	assert.ErrorContains(t, d.deploy(project("s3", "web", externalNetwork("infra_default"))), "same team's")
+	assert.ErrorContains(t, d.deploy(project("s3", "open-db-1", externalNetwork("open_default"))), "alias:open-db-1")
+	d.allow(&api.Allowance{Grants: []string{"network:open/*", "alias:web"}})
 	assert.NoError(t, d.deploy(project("s3", "web", externalNetwork("open_default"))))
 
 	d.must(project("s4", "web", &api.NetworkSpec{Name: "default"}))
 	d.must(project("admin", "web", externalNetwork("s4_default")))
 	assert.ErrorContains(t, d.deploy(project("s4", "web", &api.NetworkSpec{Name: "default"}, "a.example.com")),
 		"alias:a.example.com")
+}
+
+func TestATeamsNamesNeedGrantsOnceOthersJoinItsNetwork(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.withDockerNetworks()
+	d.allow(&api.Allowance{})
+	d.must(project("s1", "web", &api.NetworkSpec{Name: "default"}))
+	require.NoError(t, d.deploy(project("s2", "app", externalNetwork("s1_default"))))
+	d.must(project("admin", "web", externalNetwork("s1_default")))
+	assert.ErrorContains(t, d.deploy(project("s2", "db", externalNetwork("s1_default"))), "alias:db")
+	assert.NoError(t, d.deploy(project("s1", "db", &api.NetworkSpec{Name: "default"})), "the network's owner")
+}
+
+func TestANetworkThatWasSharedBeforeNeedsNoNewGrant(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.withDockerNetworks()
+	d.allow(&api.Allowance{Grants: []string{"network:open/*"}})
+	d.must(project("open", "db", &api.NetworkSpec{Name: "default", Shared: true}))
+	require.NoError(t, d.deploy(project("s1", "web", externalNetwork("open/default"))))
+	assert.Empty(t, state.NamedSince(d.View().Service("s1/web")), "its name stays within its stack")
+}
+
+func TestTheSparePortOfDNSNeedsAGrantUnlessAStackHasIt(t *testing.T) {
+	d := newConfinedDesk(t)
+	d.allow(&api.Allowance{})
+	publishing := func(image string) *api.StackSpec {
+		svc := container("web")
+		svc.Task.Image, svc.Ports = image, []*api.PortSpec{{Target: 53, Publish: api.SpareDNSPort}}
+		return stackOf("s1", svc)
+	}
+	assert.ErrorContains(t, d.deploy(publishing("web:1")), "port:20053")
+	d.must(publishing("web:1"))
+	assert.NoError(t, d.deploy(publishing("web:2")))
+}
+
+func TestARollbackFindsTheNetworkThatHasReplacedDockers(t *testing.T) {
+	for _, c := range []struct{ isReleased, isOneService bool }{{}, {true, false}, {false, true}} {
+		d := newConfinedDesk(t)
+		d.withDockerNetworks("edge")
+		for _, first := range []*api.StackSpec{
+			project("site", "app", externalNetwork("edge")), project("proxy", "proxy", externalNetwork("edge")),
+		} {
+			if first.Services[0].Task.Env = map[string]string{"V": "1"}; c.isReleased {
+				first.Services[0].ComposeProject = ""
+			}
+			d.must(first)
+		}
+		require.NoError(t, d.world.Advance(time.Minute))
+		d.withDockerNetworks()
+		d.must(project("proxy", "proxy", &api.NetworkSpec{Name: "front", ComposeName: "edge"}))
+		d.must(project("site", "app", externalNetwork("edge")))
+		require.NoError(t, d.world.Advance(time.Minute))
+		for stack, network := range map[string]string{"site": "proxy/front", "proxy": "front"} {
+			var err error
+			if id := stack + "/" + d.declared(stack).Name; c.isOneService {
+				_, err = d.RollbackService(d.Context(), connect.NewRequest(&api.RollbackServiceRequest{Service: id}))
+			} else {
+				_, err = d.RollbackStack(d.Context(), connect.NewRequest(&api.RollbackStackRequest{Stack: stack}))
+			}
+			require.NoError(t, err, c)
+			svc := d.declared(stack)
+			assert.Equal(t, "1", svc.Task.Env["V"])
+			assert.Equal(t, []string{network}, svc.Task.Networks)
+			assert.Equal(t, map[string]string{network: "edge"}, svc.NetworkNames)
+			assert.Equal(t, stack, svc.ComposeProject)
+		}
+	}
 }

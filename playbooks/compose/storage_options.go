@@ -7,7 +7,11 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
+
+// tuningOptions are the options that orch drops from a tmpfs without making it less safe.
+var tuningOptions = strings.Fields("sync async dirsync atime diratime norelatime nostrictatime mand nomand mpol huge")
 
 // tmpfs reads PATH or PATH:OPTIONS.
 func (im *importer) tmpfs(s *service, at []string, v any) {
@@ -18,7 +22,15 @@ func (im *importer) tmpfs(s *service, at []string, v any) {
 		for _, o := range strings.Split(options, ",") {
 			isDeferred := func() bool { return im.defersTask(s, at, "the tmpfs option "+o+" has no effect") }
 			switch key, value, _ := strings.Cut(o, "="); {
-			case o == "", o == "rw", o == "defaults":
+			case o == "", o == "defaults":
+			case o == "rw":
+				flags = slices.DeleteFunc(flags, func(flag string) bool { return flag == "ro" })
+			case key == "nr_inodes", key == "size" && strings.HasSuffix(plainText(im, text(value)), "%"):
+				if o = key + "=" + im.fixed(at, text(value)); !api.IsTmpfsFlag(o) {
+					im.problem(at, "the tmpfs option %s is invalid: write it like size=10%% or nr_inodes=5k", o)
+				} else if !isDeferred() {
+					flags = append(flags, o)
+				}
 			case key == "size":
 				c.with("size", im.size(at, text(value)))
 			case key == "mode":
@@ -29,8 +41,10 @@ func (im *importer) tmpfs(s *service, at []string, v any) {
 				}
 			case o == "noexec", o == "nosuid", o == "nodev": // Docker's defaults
 				flags = slices.DeleteFunc(flags, func(flag string) bool { return "no"+flag == o })
-			case !slices.Contains(api.TmpfsFlags, o):
+			case slices.Contains(tuningOptions, key):
 				im.note(at, "tmpfs has no option %s", o)
+			case !api.IsTmpfsFlag(o):
+				im.todo(at, "tmpfs has no option %s: remove it if the mount is safe without it", o)
 			case !isDeferred():
 				flags = append(flags, o)
 			}
@@ -54,7 +68,7 @@ func (im *importer) ownerID(at []string, key, value string) node {
 }
 
 // driverOptions returns the options of a volume. The relative device of a bind is in the project's folder.
-func (im *importer) driverOptions(at []string, definition, v any) node {
+func (im *importer) driverOptions(name string, at []string, definition, v any) node {
 	d, _ := im.dict(at, v).(dict)
 	if d == nil {
 		return nil
@@ -69,8 +83,17 @@ func (im *importer) driverOptions(at []string, definition, v any) node {
 		return d
 	}
 	device, isKnown := im.vars.resolve(d[i].value.(text))
-	if at = below(at, "device"); !isKnown || device == "" || path.IsAbs(device) ||
-		im.defersStack(at, "the device "+device+" isn't relative to the project") {
+	if at = below(at, "device"); !isKnown || device == "" || path.IsAbs(device) {
+		return d
+	}
+	t, what := &im.options.Target, "the device "+device+" isn't relative to the project"
+	if _, exists := t.Volumes[objectName(name)]; exists &&
+		spec.DeclaredVolume(t.Stack, objectName(name)).GetOptions()["device"] == device {
+		im.note(at, "%s, as an earlier version of orch created the volume, and Docker can't change its options: to "+
+			"use the project's folder, give the volume a new name and copy the data", what)
+		return d
+	}
+	if im.defersStack(at, what) {
 		return d
 	}
 	if d[i].value = im.inFolder(device); !im.options.Target.Local {

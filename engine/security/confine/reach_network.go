@@ -66,7 +66,15 @@ func (f *finder) aliases(svc *api.ServiceSpec) {
 	}) {
 		return
 	}
-	for _, name := range svc.Aliases {
+	names := svc.Aliases
+	// On a network that it has joined by its name under Compose, its own name resolves for other projects, too. Whoever
+	// joins a network trusts the names of its owner.
+	if slices.ContainsFunc(svc.Task.GetNetworks(), func(name string) bool {
+		return spec.Find(f.stack.GetNetworks(), name).GetExternal() && svc.NetworkNames[name] != ""
+	}) {
+		names = append([]string{svc.Name}, names...)
+	}
+	for _, name := range names {
 		f.add("", "alias:"+name, "answers to the name %q on a network that other stacks may join", name)
 	}
 }
