@@ -58,7 +58,8 @@ def postgres(
         networks = [],
         publish = None,
         password = None,
-        image = None):
+        image = None,
+        replication_secret = None):
     """Returns a PostgreSQL database: one server, or three with automatic failover.
 
     The result has these attributes:
@@ -89,6 +90,8 @@ def postgres(
       password: the user's password, as a secret(). None generates NAME-password.
       image: an image that is based on the official one, such as "postgres:17.6" or
         "pgvector/pgvector:pg17-trixie". None means "postgres:VERSION".
+      replication_secret: the name of the generated secret with which three instances log in to
+        each other. None means NAME-replication. Only change it while the stack is stopped.
     """
     database = user if database == None else database
     _check_arguments(name, version, instances, backup, database, user, password, image)
@@ -131,7 +134,7 @@ def postgres(
     if instances == 1:
         services = _single(name, server, settings, publish)
     else:
-        services = _three(name, common, server, settings, publish, folder)
+        services = _three(name, common, server, settings, publish, folder, replication_secret or name + "-replication")
     return struct(
         services = services,
         service = services[0],
@@ -155,7 +158,7 @@ def _single(name, server, settings, publish):
         **server
     )]
 
-def _three(name, common, server, settings, publish, folder):
+def _three(name, common, server, settings, publish, folder, secret_name):
     private = network(name + "-etcd", internal = True)
 
     # A standby can't be promoted while it looks up its former primary, so that must not take long.
@@ -171,10 +174,10 @@ def _three(name, common, server, settings, publish, folder):
         **(common | trio)
     )
     internal = secret(
-        name + "-replication",
+        secret_name,
         generate = 32,
         rotate = "the members of the database log in to each other with it, so all must get a new one at once: " +
-                 "remove the stack, which keeps its volumes, remove this secret, and deploy again",
+                 "stop the stack, give postgres() a new name in replication_secret, and deploy it",
     )
     own = dict(
         env = server["env"] | env | {

@@ -20,7 +20,7 @@ def test_the_mount_suits_the_version(t):
 def test_clients_cannot_reach_etcd(t):
     p = plan(t, instances = 3)
     t.eq(p.warnings, [])
-    networks = lambda name: sorted([n.name for n in p.service(name).networks])
+    networks = lambda name: sorted(p.service(name).networks)
     t.eq((networks("db"), networks("db-etcd")), (["db-etcd", "default"], ["db-etcd"]))
     t.true([n.internal for n in p.networks if n.name == "db-etcd"][0])
 
