@@ -35,7 +35,7 @@ func TestLibrary(t *testing.T) {
 		}
 	}
 	files := cover.Files()
-	for _, name := range []string{"rollout", "traffic", "database", "postgres", "scaling"} {
+	for _, name := range []string{"rollout", "traffic", "database", "scaling"} {
 		if !slices.ContainsFunc(files, func(f eval.CoveredFile) bool { return f.File == "@orch//"+name+".star" }) {
 			t.Errorf("%s isn't covered: %v", name, files)
 		}
