@@ -27,7 +27,7 @@ func (w *writer) noteNames(svc *api.Service, declared *api.ServiceSpec) {
 	svc.NamedSince = since
 }
 
-// NamedSince returns a service's NamedSince for the networks that its spec is on and knows by their names under Compose.
+// NamedSince returns a service's NamedSince for the networks that its spec is on and has Compose's names for.
 func NamedSince(svc *api.Service) map[string]int64 {
 	if svc.Spec.GetComposeProject() == "" {
 		return nil

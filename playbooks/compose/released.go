@@ -49,8 +49,8 @@ func (im *importer) defersTask(s *service, at []string, what string) bool {
 
 // defersStack is like defersTask, for a correction that replaces no task.
 func (im *importer) defersStack(at []string, what string) bool {
-	if t := &im.options.Target; !im.project.Swarm && !t.OldEngines && !t.Unchanged {
-		return false
+	if t := &im.options.Target; im.project.Swarm || !t.OldEngines && !t.Unchanged {
+		return im.project.Swarm
 	}
 	im.noteDeferred(at, what, "the stack's next change")
 	return true

@@ -27,8 +27,8 @@ END
 sleep 0.2; done"""
 writer = service(
     "writer", image = db.image, entrypoint = ["sh", "-c", WRITE], mode = "global", init = True, stop_grace = "1s",
-    env = {"URL": db.url, "NODE": task.node}, mounts = [bind(param("acks"), "/acks", pin = False)],
-    depends_on = [db.ready], update = rollout(monitor = "1s"),
+    env = {"URL": db.url, "NODE": task.node}, depends_on = [db.ready], update = rollout(monitor = "1s"),
+    mounts = [bind(param("acks"), "/acks", pin = False), tmpfs("/var/lib/postgresql/data")],
 )
 stack("bench", services = db.services + [writer])
 `

@@ -14,6 +14,7 @@ var hostSights = map[string]e2e.Sight{
 	"orch node inspect n1":                          {Shows: `engine +leader`},
 	"orch cluster info":                             {Shows: `n1 \* +leader`},
 	"orch node drain n1 --wait":                     {Shows: `Node n1 is drained`},
+	"orch node drain n1 --stop --wait":              {Shows: `Node n1 is drained`},
 	"orch node activate n1":                         {Shows: `Node n1 is active`},
 	"orch rebalance":                                {Shows: `Nothing to move`},
 	"orch node promote n4":                          {Shows: `n4 .*engine`},

@@ -53,7 +53,7 @@ func (f *roleFlag) pick(ctx context.Context, client clients.Cluster, target stri
 		return target, nil
 	}
 	if strings.ContainsAny(target, ".#") {
-		return "", cli.Exit(2, fmt.Sprintf("orch: --role picks a task of a service, but %s is a slot or a task", target))
+		return "", cli.Exit(2, fmt.Sprintf("orch: --role needs a service, but %s is a slot or a task", target))
 	}
 	r, err := client.InspectService(ctx, connect.NewRequest(&api.InspectServiceRequest{Service: target}))
 	if err != nil {
