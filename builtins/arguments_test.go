@@ -21,7 +21,7 @@ var full = map[string]string{
 	"backup": `backup("far", every = "1d", keep = {"weekly": 4}, consistency = "stop", before = ["a"], after = ["b"],
     service = "db", max_pause = "1m", timeout = "1h", verify = job("j", image = "x"), verify_every = "30d")`,
 	"dump":      `dump(["a", 1], restore = ["b"])`,
-	"secret":    `secret("s", generate = 32, path = "/s", mode = 0o440)`,
+	"secret":    `secret("s", generate = 32, path = "/s", mode = 0o440, rotate = False)`,
 	"restart":   `restart("on-failure", delay = "90s", max_delay = "2h", max_attempts = 5, window = "1h30m")`,
 	"resources": `resources(cpus = 0.5, memory = "1024Mi", cpus_limit = 2, memory_limit = 1073741825, pids = 100)`,
 	"health":    `health.cmd(["a", "b"], interval = "5s", timeout = "2s", retries = 2, start_period = "1m")`,

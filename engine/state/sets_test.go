@@ -100,9 +100,11 @@ func TestUpgradesKeepGoing(t *testing.T) {
 			s.Roles = nil                   // a task only has roles once the cluster knows them
 		}
 	}
+	node := simtest.Full(&api.SetNode{})
+	node.DrainStops = false // only an operator sets it
 	for want, c := range map[uint32]*api.Command{
 		1: {Kind: &api.Command_Reports{Reports: reports}},
-		3: {Kind: &api.Command_SetNode{SetNode: simtest.Full(&api.SetNode{})}},
+		3: {Kind: &api.Command_SetNode{SetNode: node}},
 	} {
 		c.Audit = simtest.Full(&api.AuditEntry{})
 		if got := state.Set(state.ForSet(c, want)); got != want {

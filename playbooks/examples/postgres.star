@@ -1,4 +1,4 @@
-"""A web service with a PostgreSQL database that survives the loss of a host.
+"""A web service whose PostgreSQL survives the loss of a host.
 
 It needs three nodes. To try it on one, set instances=1.
 
