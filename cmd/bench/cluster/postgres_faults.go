@@ -16,7 +16,7 @@ import (
 // postgresFault is something that happens to the host of the "primary", a "standby" or orch's "leader".
 type postgresFault struct{ what, where string }
 
-// postgresFaults are those of one round. Except for "crash" and "cut", what is the name of the processes that hang.
+// postgresFaults make up one round. Except for "crash" and "cut", what is the name of the processes that hang.
 var postgresFaults = []postgresFault{
 	{"crash", "primary"}, {"cut", "standby"}, {"postgres", "primary"}, {"crash", "leader"}, {"patroni", "primary"},
 	{"crash", "standby"}, {"cut", "primary"}, {"postgres", "standby"}, {"cut", "leader"}, {"etcd", "primary"},
