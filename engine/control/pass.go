@@ -192,8 +192,7 @@ func (p *planner) place(followed state.Followed) {
 				p.move(pl, m, schedule.Decision{Reason: why})
 				continue
 			}
-			r.Before = nil // it stays where it is until there is room elsewhere
-			r.Elsewhere = m.Elsewhere
+			r.Before, r.Moves, r.Elsewhere = nil, true, m.Elsewhere
 			if m.Wish {
 				r.Leave = m.From.NodeId
 			}

@@ -42,6 +42,7 @@ type Request struct {
 	External   []string // networks that must be on the node
 	Volumes    []string // external volumes that must be on the node
 	Elsewhere  bool     // only a node whose host hasn't kept this version from starting
+	Moves      bool     // its slot has a task that keeps running until there is room for this one
 	Tolerant   bool     // the node of Pin will do although it is drained or paused
 	Fallback   string   // id of a node that will do although it is drained or paused, if no other one fits
 	// Forget is the time up to which failures of the version on a node don't count. Later ones break ties.
@@ -61,7 +62,8 @@ type Decision struct {
 	Reason *api.Phrase
 }
 
-// Place decides all requests in their order, each with regard to those before it. It only reads the tasks of their
+// Place decides all requests, each with regard to those before it. Those that data or an anchor ties to a node come
+// first, so that no task with a choice takes their room; otherwise their order counts. It only reads the tasks of their
 // services and, if they reserve anything, of the nodes that it considers.
 func Place(c Cluster, requests []Request) []Decision {
 	p := newPlacer(c)
@@ -78,21 +80,8 @@ func Place(c Cluster, requests []Request) []Decision {
 	}
 	p.vacate(requests)
 	out := make([]Decision, len(requests))
-	for from := 0; from < len(requests); {
-		to := from + 1
-		for to < len(requests) && alike(requests[from], requests[to]) {
-			to++
-		}
-		switch r := requests[from]; {
-		case r.Leave != "":
-			p.leave(requests[from:to], out[from:to])
-		case r.isSingle():
-			out[from] = p.one(r)
-		default:
-			p.group(requests[from:to], out[from:to])
-		}
-		from = to
-	}
+	p.placeAll(requests, out, true)
+	p.placeAll(requests, out, false)
 	for i, r := range requests {
 		if out[i].Node == "" && r.Fallback != "" {
 			out[i] = p.fallBack(r, out[i])
@@ -104,6 +93,30 @@ func Place(c Cluster, requests []Request) []Decision {
 	}
 	return out
 }
+
+// placeAll decides either the requests that go first, or all others.
+func (p *placer) placeAll(requests []Request, out []Decision, first bool) {
+	for from, to := 0, 1; from < len(requests); from, to = to, to+1 {
+		r := requests[from]
+		if r.goesFirst() != first {
+			continue
+		}
+		for to < len(requests) && alike(r, requests[to]) {
+			to++
+		}
+		switch {
+		case r.Leave != "":
+			p.leave(requests[from:to], out[from:to])
+		case r.isSingle():
+			out[from] = p.one(r)
+		default:
+			p.group(requests[from:to], out[from:to])
+		}
+	}
+}
+
+// goesFirst reports whether data or an anchor leaves a task only one node, and it has no other to stay on.
+func (r Request) goesFirst() bool { return r.IsTied() && r.PinWhy != nil && !r.Moves }
 
 // fallBack places a refused request on its fallback, unless it has to run with tasks that were placed elsewhere.
 func (p *placer) fallBack(r Request, refused Decision) Decision {
@@ -119,7 +132,7 @@ func (p *placer) fallBack(r Request, refused Decision) Decision {
 
 // alike reports whether two requests differ in nothing that a filter or a score depends on.
 func alike(a, b Request) bool {
-	return !a.isSingle() && !b.isSingle() &&
+	return !a.isSingle() && !b.isSingle() && a.goesFirst() == b.goesFirst() &&
 		a.Service.Id == b.Service.Id && a.Task.Version == b.Task.Version && a.Pin == b.Pin &&
 		a.Leave == b.Leave && a.Avoid == b.Avoid && a.Keep == b.Keep && a.Tolerant == b.Tolerant &&
 		a.Wary == b.Wary && a.Forget.Equal(b.Forget) &&
