@@ -196,7 +196,7 @@ def _three(name, common, server, settings, publish, folder, secret_name):
         init = True,
         depends_on = [started(etcd)],  # so the two are never updated at once, and etcd stops last
         ports = [port(5432, publish = publish, role = "primary") if publish else 5432],
-        health = health.http("/ready", port = _MEMBER_PORT, interval = "1s", retries = 2, start_period = "5m"),
+        health = health.http("/ready", port = _MEMBER_PORT, interval = "500ms", retries = 2, start_period = "5m"),
         liveness = health.http("/alive", port = _MEMBER_PORT, interval = "5s", start_period = "1m"),
         roles = {"primary": role(is_primary, single = True)},
         **(server | trio | own)

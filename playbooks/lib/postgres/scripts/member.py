@@ -32,19 +32,20 @@ class Member:
         if path == "/ready":
             return not problem, problem
         if path == "/alive":
-            return not (watch and watch.hung), None
+            return not (watch and watch.failure), None
         is_primary = bool(watch and watch.is_primary)
         if path == "/primary":  # Patroni also knows whether it still has the lock
             with contextlib.suppress(Unavailable):
                 return is_primary and call_patroni("/primary") == 200, None
             return False, None
-        own = {"running": bool(watch), "ready": not problem, "primary": is_primary, "settings": server.SETTINGS}
+        own = {"running": bool(watch), "ready": not problem, "primary": is_primary, "settings": server.SETTINGS,
+               "secret": server.SECRET_NAME}
         return path == "/state", volume.state() | own
 
     def run(self):
         while not self.stopping.is_set():
-            if self.patroni and (self.watch.hung or self.patroni.poll() is not None):
-                reason = f"{self.watch.hung} hangs." if self.watch.hung else "Patroni has exited."
+            if self.patroni and (self.watch.failure or self.patroni.poll() is not None):
+                reason = self.watch.failure or "Patroni has exited."
                 self.kill()
                 sys.exit(reason)
             try:
@@ -101,6 +102,7 @@ class Member:
             self.waiting = ("This member has no data, and waits for a primary to copy. If no member has any, restore "
                             "a backup with `orch volume restore`.")
             return
+        check_secret()
         # The member that starts last has the current version of the playbook, after an update or a rollback.
         old = self.etcd.get(keys + "config")
         config = json.loads(old or "{}")
@@ -131,6 +133,15 @@ class Member:
             with contextlib.suppress(Unavailable):
                 self.etcd.swap(f"/service/{self.scope}/leader", server.NAME, None)
         self.patroni = self.watch = self.scope = None
+
+
+def check_secret():
+    """Exits if this member couldn't log in to the primary."""
+    for peer in filter(None, map(member_state, PEERS)):
+        if peer["primary"] and peer.get("secret", server.SECRET_NAME) != server.SECRET_NAME:
+            sys.exit(f"The primary has the replication_secret {peer['secret']}, but this version has "
+                     f"{server.SECRET_NAME}. All members must change it at once: run `orch stack stop`, deploy or "
+                     "roll back, and run `orch stack start`.")
 
 
 def load():

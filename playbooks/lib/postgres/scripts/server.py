@@ -17,6 +17,7 @@ ADMIN = "orch_patroni"  # the role for Patroni, replication and checks, so that 
 NAME = f"member{SLOT}"
 SOCKETS = "/var/run/postgresql"
 USER, DATABASE = os.environ["POSTGRES_USER"], os.environ["POSTGRES_DB"]
+SECRET_NAME = os.path.basename(os.environ["ORCH_PG_PASSWORD_FILE"])
 SETTINGS = json.loads(os.environ["ORCH_PG_SETTINGS"])
 OPTIONS = [word for name, value in SETTINGS.items() for word in ("-c", f"{name}={value}")]
 

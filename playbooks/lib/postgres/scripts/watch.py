@@ -9,9 +9,10 @@ import psycopg2
 
 import server
 import volume
-from cluster import PATRONI_PORT, PEERS, SLOT, Unavailable, member_host, member_state, request, say
+from cluster import PATRONI_PORT, PEERS, SLOT, Unavailable, ask, member_host, member_state, request, say
 
-FRESH_SECONDS = 5  # how long a successful check counts
+PRIMARY_SECONDS, STANDBY_SECONDS = 3, 5  # how long a successful check counts; they are a second apart
+MAX_FAILED_STARTS = 3  # in a row, after which Patroni isn't expected to repair anything
 MAX_LAG = 16 << 20  # bytes that a standby may be behind when it becomes ready
 MAX_TIMEOUTS = 4  # in a row, of 3 seconds each, after which a process counts as hung
 CHORE_SECONDS = 10
@@ -42,7 +43,7 @@ class Watch:
 
     def __init__(self):
         self.stopped = threading.Event()
-        self.hung = None  # the name of a program
+        self.failure = None  # why the member has to exit
         self.is_primary = False  # and has its password
         self._problem, self._checked_at = "PostgreSQL is starting.", time.monotonic()
         self._connection = None
@@ -50,20 +51,33 @@ class Watch:
         self._chores_at = time.monotonic()
         for args in ("Patroni", self._is_patroni_hung), ("PostgreSQL", self._is_postgres_hung):
             threading.Thread(target=self._watch_hangs, args=args, daemon=True).start()
-        threading.Thread(target=self._watch_service, daemon=True).start()
+        for target in self._watch_start, self._watch_service:
+            threading.Thread(target=target, daemon=True).start()
 
     def problem(self):
         """Returns why the member isn't ready, or None."""
-        if time.monotonic() - self._checked_at > FRESH_SECONDS:
-            return "No standby confirms commits." if self.is_primary else "PostgreSQL doesn't respond."
-        return self._problem
+        age = time.monotonic() - self._checked_at
+        if self.is_primary and age > PRIMARY_SECONDS:
+            return "Commits don't complete: no standby confirms them, or PostgreSQL hangs."
+        return "PostgreSQL doesn't respond." if age > STANDBY_SECONDS else self._problem
+
+    def _watch_start(self):
+        """Gives up on a PostgreSQL that exits whenever it starts. Patroni would try for ever."""
+        state, count = None, 0
+        while not self._connection and not self.stopped.wait(0.25):
+            before, state = state, (ask("127.0.0.1", PATRONI_PORT, "/patroni") or {}).get("state", state)
+            count += before == "starting" and state == "start failed"
+            if count >= MAX_FAILED_STARTS:
+                self.failure = ("PostgreSQL doesn't start; its own message is above. If you have changed settings in "
+                                "postgres(), correct them.")
+                return
 
     def _watch_hangs(self, name, is_hung):
         count = 0  # not a time, as the whole container may have been frozen
         while not self.stopped.wait(0 if count else 2):
             count = count + 1 if is_hung() else 0
             if count >= MAX_TIMEOUTS:
-                self.hung = name
+                self.failure = name + " hangs."
                 return
 
     def _is_patroni_hung(self):
