@@ -45,7 +45,7 @@ func stackStart() *cobra.Command {
 			}
 			progress := render.NewProgress(cmd.OutOrStdout(), "text")
 			progress.Place = cli.Place(cmd)
-			return render.WatchStack(cmd.Context(), client, args[0], 0, timeout, progress)
+			return render.WatchStart(cmd.Context(), client, args[0], timeout, progress)
 		}),
 	}
 	timeoutFlag(cmd, &timeout)
