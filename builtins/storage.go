@@ -52,7 +52,7 @@ var volumeFunc = &Func{
 				"of that path in the image. Later changes don't reach a copy that exists."},
 		{Name: "replica", Kind: boolKind, Default: "False",
 			Doc: "Its service can fill it again from its other replicas, as the members of a replicated database do. " +
-				"If its node is lost, orch advises to start it empty instead of restoring a backup."},
+				"If its node is lost, it starts empty instead of from a backup. Only slot 1's volume is backed up."},
 	},
 	Example: `data = volume("influx-data")`,
 	build: func(c *call) (starlark.Value, error) {

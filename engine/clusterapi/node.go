@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"orch/engine/security/ca"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume"
 )
 
 // node returns the node with a name or id.
@@ -145,7 +147,13 @@ func (s *Server) DeleteNode(
 ) (*connect.Response[api.DeleteNodeResponse], error) {
 	v := s.Store.View()
 	n, err := node(v, r.Msg.Node)
-	if id := removed(v, r.Msg.Node); err != nil && id != "" && r.Msg.AbandonVolumes {
+	id := cmp.Or(n.GetId(), removed(v, r.Msg.Node))
+	if r.Msg.AbandonVolumes && !r.Msg.Force {
+		if err := volume.CheckReplicasOn(v, id, time.Now()); err != nil {
+			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+		}
+	}
+	if err != nil && id != "" && r.Msg.AbandonVolumes {
 		return s.removeNode(ctx, &api.RemoveNode{Id: id, AbandonVolumes: true})
 	}
 	if err != nil {

@@ -141,6 +141,9 @@ func (v *validator) backupService(vol *api.VolumeSpec, problem func(string, ...a
 		problem("several services write to it: say which one runs the commands, with service = \"NAME\"")
 	case s == nil || !Mounts(s.Task, vol.Name):
 		problem("the stack has no service %q that mounts it", b.Service)
+	case vol.Replica && (s.Mode != api.ModeReplicated || !strings.Contains(vol.Name, api.TaskPlaceholder("slot"))):
+		problem(`only the first slot's replica is backed up, so its service needs mode "replicated", and its name ` +
+			"needs task.slot")
 	case s.Mode == api.ModeJob && len(backupWords(b)) > 0:
 		problem("its commands need a task that keeps running, but %q is a job", b.Service)
 	}

@@ -37,6 +37,7 @@ func TestInvalidBackups(t *testing.T) {
 		"it is external":         func(s *api.StackSpec, _ *api.BackupSpec) { s.Volumes[0].External = true },
 		"isn't on one node":      func(s *api.StackSpec, _ *api.BackupSpec) { s.Volumes[0].Unpinned = true },
 		"a driver or options":    func(s *api.StackSpec, _ *api.BackupSpec) { s.Volumes[0].Driver = "zfs" },
+		"name needs task.slot":   func(s *api.StackSpec, _ *api.BackupSpec) { s.Volumes[0].Replica = true },
 		"not the name of a":      func(_ *api.StackSpec, b *api.BackupSpec) { b.Target = "s3:host/bucket" },
 		"every must be at least": func(_ *api.StackSpec, b *api.BackupSpec) { b.Every = durationpb.New(time.Second) },
 		"keep no earlier backup": func(_ *api.StackSpec, b *api.BackupSpec) { b.Keep = nil },

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -49,18 +50,34 @@ func (v View) Peers(service string, except []string) (serving, out []string) {
 }
 
 // IsReplica reports whether a row's stack declares that its service can fill it again from its peers.
-func (v View) IsReplica(row *api.Volume) bool {
-	release := v.Release(row.Stack(), v.Stack(row.Stack()).GetRelease())
-	return row.Kind == api.VolumeManaged && VolumeSpecOf(release.GetSpec(), row.Name()).GetReplica()
+func (v View) IsReplica(row *api.Volume) bool { return v.replicaSpec(row) != nil }
+
+// replicaSpec returns the declaration of a row that is a replica, or nil.
+func (v View) replicaSpec(row *api.Volume) *api.VolumeSpec {
+	declared := VolumeSpecOf(v.ReleaseInForce(row.Stack()).GetSpec(), row.Name())
+	if row.Kind != api.VolumeManaged || !declared.GetReplica() {
+		return nil
+	}
+	return declared
 }
 
-// HasPeer reports whether a task that doesn't use a row is ready to fill it again: one of a service that uses the row.
-func (v View) HasPeer(row *api.Volume) bool {
-	return slices.ContainsFunc(v.VolumeUsers(row), func(slot string) bool {
-		serving, _ := v.Peers(v.Slot(slot).ServiceId, row.Slots)
+// HasReadyPeer reports whether a service that has used a row has a ready task which doesn't.
+func (v View) HasReadyPeer(row *api.Volume) bool {
+	return slices.ContainsFunc(row.Slots, func(slot string) bool {
+		service, _, _ := strings.Cut(slot, ".")
+		serving, _ := v.Peers(service, row.Slots)
 		return len(serving) > 0
 	})
 }
 
-// CanRefill reports whether a lost row is better filled from its peers than from a backup.
-func (v View) CanRefill(row *api.Volume) bool { return v.IsReplica(row) && v.HasPeer(row) }
+// CanRefill reports whether a lost row is better filled from its peers than from a backup: one of them has its data on
+// a node that is up. That one needn't be ready, which it isn't during a failover or while the stack is stopped.
+func (v View) CanRefill(row *api.Volume) bool {
+	declared := v.replicaSpec(row)
+	isUnfilled := func(slot string) bool { return v.Slot(slot).GetAbandoned() != "" }
+	return declared != nil && slices.ContainsFunc(v.VolumesOf(row.Stack()), func(peer *api.Volume) bool {
+		return peer.Key() != row.Key() && v.replicaSpec(peer) == declared && peer.Exists && !peer.Missing &&
+			!peer.Outdated && v.Node(peer.NodeId).GetStatus() == api.NodeUp && len(v.VolumeUsers(peer)) > 0 &&
+			!slices.ContainsFunc(peer.Slots, isUnfilled)
+	})
+}

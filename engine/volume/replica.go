@@ -13,18 +13,24 @@ import (
 // the name of the old one, which may only be cut off, and may hold a lease among its peers until that expires.
 const replicaPatience = 2 * time.Minute
 
+// CheckReplicasOn returns why one of the replicas on a node, given by its id, shouldn't start empty now, or nil.
+func CheckReplicasOn(v state.View, node string, now time.Time) error {
+	for _, row := range v.VolumesAt(node) {
+		if err := checkReplaceable(v, row, now); err != nil && row.NodeId == node {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkReplaceable returns why a replica shouldn't start empty now, or nil. Other rows pass.
 func checkReplaceable(v state.View, row *api.Volume, now time.Time) error {
-	if !v.IsReplica(row) || row.Unowned || len(v.VolumeUsers(row)) == 0 {
+	if !v.IsReplica(row) || row.Unowned || row.InTrash() || len(row.Slots) == 0 || IsUnused(v, row) {
 		return nil
 	}
-	if !v.HasPeer(row) {
-		instead := "bring another replica back first"
-		if v.HasBackup(row.Id) {
-			instead += ", or restore the backup with `orch volume recover " + row.Id + "`"
-		}
+	if !v.HasReadyPeer(row) {
 		return refuse(state.InUse, "cannot abandon volume %q: its service has no ready replica to fill it from; %s; "+
-			"--force starts it empty anyway", row.Id, instead)
+			"--force starts it empty anyway", row.Id, wayToAPeer(v, row))
 	}
 	if down := now.Sub(lostAt(v, row.NodeId)); down < replicaPatience {
 		return refuse(state.InUse, "cannot abandon volume %q yet: node %q has only been down for %s, so its replica "+
@@ -33,6 +39,19 @@ func checkReplaceable(v state.View, row *api.Volume, now time.Time) error {
 			span.Format(replicaPatience-down.Truncate(time.Second)))
 	}
 	return nil
+}
+
+// wayToAPeer returns what to do about a lost replica whose service has no ready one.
+func wayToAPeer(v state.View, row *api.Volume) string {
+	switch stack := row.Stack(); {
+	case v.CanRefill(row) && v.Stack(stack).Stopped:
+		return "run `orch stack start " + stack + "`, and try again once another replica is ready"
+	case v.CanRefill(row):
+		return "try again once `orch ps " + stack + "` shows one"
+	case v.HasBackup(row.Id):
+		return "bring another replica back first, or restore the backup with `orch volume recover " + row.Id + "`"
+	}
+	return "bring another replica back first"
 }
 
 // lostAt returns since when a node has been down or removed, or the zero time if it is up or long forgotten.

@@ -97,17 +97,19 @@ func TestRenamedVolumesKeepTheirData(t *testing.T) {
 			"orch volume rename shop/data a/b => invalid volume name",
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			c := play(t, func(c *cluster) {
-				for _, line := range append([]string{old, "wait 2m"}, script...) {
-					if c.fault == nil {
-						c.expect(line)
-					}
-				}
-			})
-			require.NoError(t, c.fault, strings.Join(c.story, "\n"))
-		})
+		t.Run(name, func(t *testing.T) { expectAll(t, append([]string{old, "wait 2m"}, script...)) })
 	}
+}
+
+func expectAll(t *testing.T, script []string) {
+	c := play(t, func(c *cluster) {
+		for _, line := range script {
+			if c.fault == nil {
+				c.expect(line)
+			}
+		}
+	})
+	require.NoError(t, c.fault, strings.Join(c.story, "\n"))
 }
 
 func (c *cluster) expect(line string) {

@@ -84,7 +84,8 @@ func (p *clusterStatus) examineVolumes(add func(Finding)) {
 		switch {
 		case len(holding) > 0 && n.DrainStops:
 			add(node.finding(CodeDrainBlocked, "it is draining, but tasks can't stop yet: "+p.stopWait(n),
-				"wait for that, or end the drain with `orch node activate "+n.Name+"`").withRemedy(RemedyActivateNode))
+				"wait for that, stop the whole stack with `orch stack stop`, or end the drain with "+
+					"`orch node activate "+n.Name+"`").withRemedy(RemedyActivateNode))
 		case len(holding) > 0 && n.Availability == api.NodeDrain:
 			add(node.finding(CodeDrainBlocked, "it is draining, but tasks stay there for "+volumeList(holding),
 				"`orch node drain "+n.Name+" --volumes` moves them, and --stop stops them; `orch node activate "+n.Name+
@@ -107,13 +108,13 @@ func (p *clusterStatus) stopWait(n *api.Node) string {
 	return "`orch node ps " + n.Name + "` lists them"
 }
 
-// withReplicaAdvice adds to the finding about a node that is down how to give up its replicas, if the engine advises
-// that for any of them.
+// withReplicaAdvice adds to the finding about a node that is down how to give up its replicas, if it has any. That
+// command names the way out if they have no peers left.
 func (p *clusterStatus) withReplicaAdvice(f Finding, n *api.Node) Finding {
-	command := "`orch volume abandon --replicas --node " + n.Name + "`"
-	if slices.ContainsFunc(p.volumes, func(v *api.VolumeStatus) bool { return strings.Contains(v.Advice, command) }) {
-		f.Advice = restartAdvice + "; if it is gone for good, run " + command +
-			", recover any other volumes, and run `orch node rm " + n.Name + "`"
+	if slices.ContainsFunc(p.volumes, func(v *api.VolumeStatus) bool { return v.Replica && v.Row.NodeId == n.Id }) {
+		f.Advice = restartAdvice + "; if it is gone for good, add a node unless one is spare, run `orch volume " +
+			"abandon --replicas --node " + n.Name + "` once it has been down for 2 minutes, recover any other " +
+			"volumes, and run `orch node rm " + n.Name + "`"
 	}
 	return f
 }

@@ -89,14 +89,16 @@ func (o *drainOptions) drain(cmd *cobra.Command, client clients.Cluster, args []
 		return err
 	}
 	node := r.Msg.Node
+	if node.DrainStops { // also after an earlier --stop
+		fmt.Fprintf(cmd.OutOrStdout(), "Tasks that can't leave %s stop there until `orch node activate %[1]s`.\n",
+			node.Name)
+	}
 	switch {
 	case o.stop && !node.DrainStops:
 		return fmt.Errorf("node %s is draining, but the cluster is too old for --stop: run `orch upgrade`", node.Name)
 	case o.volumes:
 		err = o.moveVolumesOff(cmd, client, node)
-	case node.DrainStops:
-		err = cli.Report(cmd, nil, "Tasks that can't leave %s stop there until `orch node activate %[1]s`.", node.Name)
-	default:
+	case !node.DrainStops:
 		err = reportVolumesLeft(cmd, client, node, o.wait)
 	}
 	switch {

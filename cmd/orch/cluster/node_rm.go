@@ -38,7 +38,8 @@ Refused if the node has data in volumes. While the node is up,
 ` + "`orch node drain NODE --volumes`" + ` moves them to other nodes. If the data is lost
 for good, give it up with --abandon-volumes, and its services start on empty
 volumes elsewhere. This also works for a node that is already removed, but isn't
-needed if its host joins again with the data.`,
+needed if its host joins again with the data. Without --force, it has the checks
+of ` + "`orch volume abandon`" + ` for volumes with replica = True.`,
 		Example: "  orch node drain n3 --volumes --wait\n  orch node rm n3",
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			var failed []error
@@ -137,7 +138,8 @@ func quorumWarnings(n *api.Node, engines []*api.EngineStatus) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("without %s, no engine may fail, as the cluster has only %s left: "+
-		"`orch node promote NODE` adds one", n.Name, cli.Counted(working, "working engine"))}
+		"`orch node promote NODE` makes a worker an engine, and `orch bootstrap` adds hosts",
+		n.Name, cli.Counted(working, "working engine"))}
 }
 
 const (

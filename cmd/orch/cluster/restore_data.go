@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +42,9 @@ type recovery struct {
 	volumes  []*api.VolumeStatus
 	stacks   []*api.StackStatus
 	backedUp map[string]bool // by id of a volume
-	emptied  []string        // ids of the replicas that this run has given up
+
+	refillable map[string]bool // by id of a service; see findRefillable
+	emptied    []string        // ids of the replicas that this run has given up
 	// recoveries has the last one that was seen in a row, by its key. The volume's next backup replaces it there.
 	recoveries map[string]*api.VolumeOperation
 
@@ -161,12 +164,12 @@ func (r *recovery) findBackups(ctx context.Context) error {
 
 // recoverVolumes starts to recover all volumes of nodes that are gone, and then follows each operation.
 func (r *recovery) recoverVolumes(ctx context.Context) error {
-	if err := r.findBackups(ctx); err != nil {
+	if err := cmp.Or(r.look(ctx), r.findBackups(ctx), r.findRefillable(ctx)); err != nil {
 		return err
 	}
 	tried, followed := map[string]bool{}, map[string]bool{} // by the key of a row, and by the id of an operation
 	isLost := func(v *api.VolumeStatus) bool {
-		return r.isLost(v) && r.backedUp[v.Id] && !tried[v.Row.Key()] && !v.Row.Busy()
+		return r.isLost(v) && r.backedUp[v.Id] && !tried[v.Row.Key()] && !v.Row.Busy() && !r.hasSurvivor(v)
 	}
 	isRestoring := func(v *api.VolumeStatus) bool { return r.isLost(v) && v.Row.Busy() }
 	isRecovering := func(v *api.VolumeStatus) bool {

@@ -68,9 +68,19 @@ func TestTheSummaryHasAVolumeThatWasBackedUpAfterItsRecovery(t *testing.T) {
 	require.Equal(t, []restoredVolume{{ID: "shop/data", TakenAt: taken.AsTime()}}, r.summarize("prod").Volumes)
 }
 
+// dependent is a cluster whose services depend on db-etcd.
+type dependent struct{ clients.Cluster }
+
+func (dependent) InspectService(
+	context.Context, *connect.Request[api.InspectServiceRequest],
+) (*connect.Response[api.InspectServiceResponse], error) {
+	svc := &api.Service{Spec: &api.ServiceSpec{DependsOn: []*api.Dependency{{Service: "db-etcd"}}}}
+	return connect.NewResponse(&api.InspectServiceResponse{Service: svc}), nil
+}
+
 func TestAReplicaStartsEmptyAfterTheBackupsOfItsService(t *testing.T) {
 	lost := func(id, slot string) *api.VolumeStatus {
-		row := &api.Volume{Id: id, NodeId: "old"}
+		row := &api.Volume{Id: id, NodeId: "old", Exists: true}
 		return &api.VolumeStatus{Id: id, Row: row, Slots: []string{slot}, Replica: true, Condition: api.VolumeStranded}
 	}
 	first, log := lost("shop/db-1", "shop/db.1"), lost("shop/log-1", "shop/db.1")
@@ -78,7 +88,16 @@ func TestAReplicaStartsEmptyAfterTheBackupsOfItsService(t *testing.T) {
 	r := &recovery{
 		replacesAll: true, record: &datadir.Restored{Nodes: []datadir.FormerNode{{ID: "old"}}},
 		volumes: []*api.VolumeStatus{first, log, second, etcd}, backedUp: map[string]bool{first.Id: true},
+		client: dependent{},
 	}
+	unsaved := lost("shop/cache-1", "shop/cache.1")
+	r.volumes = append(r.volumes, unsaved)
+	require.NoError(t, r.findRefillable(t.Context()))
+	require.False(t, r.mayStartEmpty(unsaved), "its service would lose all data")
+	require.False(t, r.hasSurvivor(first))
+	second.Row.NodeId = "worker"
+	require.True(t, r.hasSurvivor(first), "its backup would take the other replica back in time")
+	second.Row.NodeId = "old"
 	require.False(t, r.mayStartEmpty(first), "it has a backup")
 	require.True(t, r.mayStartEmpty(log), "the recovery of its slot needs that")
 	require.True(t, r.mayStartEmpty(etcd))

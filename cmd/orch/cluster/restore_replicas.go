@@ -10,6 +10,7 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // isLost reports whether a volume was on a node that is gone for good, and hasn't come back.
@@ -17,9 +18,57 @@ func (r *recovery) isLost(v *api.VolumeStatus) bool {
 	return r.isGone(v.Row.NodeId) && (v.Condition == api.VolumeStranded || v.Condition == api.VolumeUnreachable)
 }
 
-// isUnsavedReplica reports whether a volume is a lost replica without a backup, which has to start empty.
+// servicesOf returns the ids of the services that use a volume.
+func servicesOf(v *api.VolumeStatus) (ids []string) {
+	for _, slot := range v.Slots {
+		id, _, _ := strings.Cut(slot, ".")
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+func sharesService(a, b *api.VolumeStatus) bool {
+	return slices.ContainsFunc(servicesOf(a), func(id string) bool { return slices.Contains(servicesOf(b), id) })
+}
+
+func sharesSlot(a, b *api.VolumeStatus) bool {
+	return slices.ContainsFunc(a.Slots, func(slot string) bool { return slices.Contains(b.Slots, slot) })
+}
+
+// hasSurvivor reports whether a lost replica has a peer that isn't lost, and so has newer data than any backup.
+func (r *recovery) hasSurvivor(v *api.VolumeStatus) bool {
+	return v.Replica && slices.ContainsFunc(r.volumes, func(peer *api.VolumeStatus) bool {
+		return peer.Replica && peer.Row.Exists && !peer.Row.Missing && !r.isLost(peer) &&
+			sharesService(v, peer) && !sharesSlot(v, peer)
+	})
+}
+
+// findRefillable notes the services whose replicas may start empty: those that have a backup of one, and the services
+// that they depend on, such as the etcd of a database. Any other would start without all of its data.
+func (r *recovery) findRefillable(ctx context.Context) error {
+	r.refillable = map[string]bool{}
+	for _, v := range r.volumes {
+		if !v.Replica || !r.backedUp[v.Id] {
+			continue
+		}
+		for _, id := range servicesOf(v) {
+			found, err := r.client.InspectService(ctx, connect.NewRequest(&api.InspectServiceRequest{Service: id}))
+			if err != nil {
+				return err
+			}
+			r.refillable[id] = true
+			for _, d := range found.Msg.Service.GetSpec().GetDependsOn() {
+				r.refillable[spec.ServiceID(v.Row.Stack(), d.Service)] = true
+			}
+		}
+	}
+	return nil
+}
+
+// isUnsavedReplica reports whether a volume is a lost replica without a backup of its own, which has to start empty.
 func (r *recovery) isUnsavedReplica(v *api.VolumeStatus) bool {
-	return v.Replica && r.isLost(v) && !r.backedUp[v.Id] && r.failures[v.Row.Key()] == ""
+	return v.Replica && r.isLost(v) && !r.backedUp[v.Id] && r.failures[v.Row.Key()] == "" &&
+		slices.ContainsFunc(servicesOf(v), func(id string) bool { return r.refillable[id] })
 }
 
 // mayStartEmpty reports whether a replica without a backup can be given up now. The backups of its service have to be
@@ -30,14 +79,10 @@ func (r *recovery) mayStartEmpty(v *api.VolumeStatus) bool {
 		if !r.isLost(other) || !r.backedUp[other.Id] {
 			continue
 		}
-		for _, slot := range other.Slots {
-			if slices.Contains(v.Slots, slot) {
-				return r.isUnsavedReplica(v)
-			}
-			service, _, _ := strings.Cut(slot, ".")
-			isPeer := func(own string) bool { return strings.HasPrefix(own, service+".") }
-			awaitsPeer = awaitsPeer || slices.ContainsFunc(v.Slots, isPeer)
+		if sharesSlot(v, other) {
+			return r.isUnsavedReplica(v)
 		}
+		awaitsPeer = awaitsPeer || sharesService(v, other)
 	}
 	return r.isUnsavedReplica(v) && !awaitsPeer
 }

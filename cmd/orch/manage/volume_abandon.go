@@ -3,6 +3,7 @@ package manage
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
@@ -33,7 +34,7 @@ volume. If you have a backup, ` + "`orch volume import`" + ` restores it instead
 With --replicas and --node instead of a volume, it abandons all lost volumes of
 that node that are declared with replica = True. Their services fill them again.
 Without --force, a replica is only abandoned if another one is ready, and if its
-node has been down for 2 minutes.
+node has been down for 2 minutes. If one is refused, the exit code is 1.
 
 Asks for confirmation; without a terminal, it needs --yes.`,
 		Example: "  orch volume abandon shop/data\n  orch volume abandon --replicas --node n2",
@@ -62,7 +63,8 @@ func abandonedResult(row *api.Volume) string {
 	return fmt.Sprintf("Volume %s on %s is abandoned: its tasks start on an empty one.", row.Id, row.NodeName)
 }
 
-// abandonReplicas gives up the lost replicas of a node. It changes nothing if the cluster would refuse any of them.
+// abandonReplicas gives up the lost replicas of a node. It keeps those that the cluster refuses, and then fails, so
+// that one stack's trouble doesn't hold up the repair of another.
 func abandonReplicas(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 	node := cmd.Flag("node").Value.String()
 	isSet := func(flag string) bool { return cmd.Flag(flag).Value.String() == "true" }
@@ -77,28 +79,40 @@ func abandonReplicas(cmd *cobra.Command, client clients.Cluster, _ []string) err
 	if len(lost) == 0 {
 		return fmt.Errorf("node %q has no lost volume with replica = True; `orch volume ls` shows the volumes", node)
 	}
-	abandon := func(v *api.VolumeStatus, dryRun bool) error {
+	abandon := func(v *api.VolumeStatus, force, dryRun bool) error {
 		_, err := client.AbandonVolume(cmd.Context(), connect.NewRequest(&api.VolumeRequest{
-			Volume: v.Id, Node: v.Row.NodeId, Generation: &v.Row.Generation, Force: isSet("force"), DryRun: dryRun,
+			Volume: v.Id, Node: v.Row.NodeId, Generation: &v.Row.Generation, Force: force, DryRun: dryRun,
 		}))
 		return err
 	}
-	question := ""
+	var chosen []*api.VolumeStatus
+	var refusals []string
+	question, result := "", "Their services will fill empty volumes from their other replicas."
 	for _, v := range lost {
-		if err := abandon(v, true); err != nil {
+		err := abandon(v, false, true)
+		if err != nil && isSet("force") {
+			err = abandon(v, true, true)
+			result = "With --force, their tasks start on empty volumes even if no other replica can fill them."
+		}
+		if err != nil {
+			refusals = append(refusals, "orch: "+clients.Explain(err))
+			continue
+		}
+		chosen, question = append(chosen, v), question+"This gives up the data of "+describeCopy(v.Row, nil)+".\n"
+	}
+	if len(chosen) > 0 {
+		if err := cli.Confirm(cmd, isSet("yes"), question+result+" Abandon them?"); err != nil {
 			return err
 		}
-		question += "This gives up the data of " + describeCopy(v.Row, nil) + ".\n"
 	}
-	question += "Their services will fill empty volumes from their other replicas. Abandon them?"
-	if err := cli.Confirm(cmd, isSet("yes"), question); err != nil {
-		return err
-	}
-	for _, v := range lost {
-		if err := abandon(v, false); err != nil {
+	for _, v := range chosen {
+		if err := abandon(v, isSet("force"), false); err != nil {
 			return err
 		}
 		fmt.Fprintln(cmd.OutOrStdout(), abandonedResult(v.Row))
+	}
+	if len(refusals) > 0 {
+		return cli.Exit(1, strings.Join(refusals, "\n"))
 	}
 	return nil
 }

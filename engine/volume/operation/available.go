@@ -29,9 +29,15 @@ func shortages(v state.View, rows []*api.Volume, stopping []string) (all []short
 	if op.GetKind() != api.OperationMove || op.Forced {
 		return nil
 	}
+	// A member of a replicated database counts while it runs: it may only be unready because its peers are.
+	hasReplica := slices.ContainsFunc(rows, v.IsReplica)
+	counts := func(t *api.Task) bool {
+		hasStarted := t.Status.GetState() >= api.TaskState_TASK_STATE_STARTING
+		return state.Serving(t) || hasReplica && hasStarted && state.Wanted(t)
+	}
 	var services []string
 	for _, slot := range op.Slots {
-		if tasks := v.TasksIn(slot); slices.ContainsFunc(tasks, state.Serving) {
+		if tasks := v.TasksIn(slot); slices.ContainsFunc(tasks, counts) {
 			services = append(services, tasks[0].ServiceId)
 		}
 	}
@@ -45,7 +51,7 @@ func shortages(v state.View, rows []*api.Volume, stopping []string) (all []short
 			}
 		}
 		if least := min(v.MinAvailable(svc, v.Declared(id)), others); others-len(out) < least {
-			isAsked := svc.Spec.GetUpdate().GetMinAvailable() != "" || slices.ContainsFunc(rows, v.IsReplica)
+			isAsked := svc.Spec.GetUpdate().GetMinAvailable() != "" || hasReplica
 			all = append(all, shortage{id, least, out, isAsked})
 		}
 	}

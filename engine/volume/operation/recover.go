@@ -33,6 +33,9 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 			"replaces its data with a backup", row.Id, row.NodeName)
 	}
 	g, stays := lostWith(v, row)
+	if i := slices.IndexFunc(g.rows, v.CanRefill); i >= 0 {
+		return nil, cannot("recover", row.Id, newerReplicas(g.rows[i]))
+	}
 	backups, err := backupsOf(v, g, r.BackupOf)
 	if err = cmp.Or(checkIdle(v, g), err); err != nil {
 		return nil, cannot("recover", row.Id, err)
@@ -46,6 +49,13 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 	}
 	op := &api.VolumeOperation{Id: r.ID, Kind: api.OperationRecover, By: r.By, Target: target.Id}
 	return beginRestore(v, g, op, backups, now), nil
+}
+
+// newerReplicas returns why a lost replica doesn't get its backup: its peers would follow it back in time.
+func newerReplicas(row *api.Volume) error {
+	return fmt.Errorf("other replicas of %q have newer data than its backup: `orch volume abandon --replicas --node "+
+		"%s` lets them fill an empty volume; if all of them should return to the backup, run `orch volume restore "+
+		"%[1]s` after that", row.Id, row.NodeName)
 }
 
 // lostWith returns the group of a lost row with only the rows that are lost, and a tied row that isn't, or nil. The

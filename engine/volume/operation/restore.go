@@ -50,6 +50,9 @@ func Restore(v state.View, r RestoreRequest, now time.Time) (*Started, error) {
 // groupToReplace returns the group and the target of a restore into an existing row.
 func groupToReplace(v state.View, r RestoreRequest) (group, *api.Node, error) {
 	row, source := r.Row, v.Node(r.Row.NodeId)
+	if source.GetStatus() != api.NodeUp && v.CanRefill(row) {
+		return group{}, nil, fmt.Errorf("its node %q is down or was removed, and %w", row.NodeName, newerReplicas(row))
+	}
 	if source.GetStatus() != api.NodeUp {
 		return group{}, nil, fmt.Errorf("its node %q is down or was removed; bring the node back or, if it is gone "+
 			"for good, run `orch volume recover %s`", row.NodeName, row.Id)

@@ -68,11 +68,21 @@ web = service(
         **_on("canary", dict(strategy = canary, params = {"promote": True}), {})
     ),
 )
+copy = volume("member-" + task.slot, replica = True, backup = _on("backup", backup("off", every = "6h")))
+members = service(
+    "member",
+    image = _on("upgrade", image, "db:1"),
+    replicas = 3,
+    health = health.tcp(5432),
+    resources = resources(memory_limit = "64Mi"),
+    mounts = [mount(copy, "/data")],
+    update = rollout(min_available = 2),
+)
 monitor = service("monitor", image = image, mode = "global", resources = resources(memory_limit = "64Mi"))
 
 stack(
     name,
-    services = [web] + _on("db", [db], []) + _on("global", [monitor], []),
+    services = [web] + _on("db", [db], []) + _on("global", [monitor], []) + _on("members", [members], []),
     jobs = _on("report", [report], []),
     ttl = _on("ttl", "24h"),
 )
