@@ -2525,7 +2525,7 @@ func (x *Service) GetRoles() []*ServiceRole {
 type ServiceRole struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Single bool                   `protobuf:"varint,2,opt,name=single,proto3" json:"single,omitempty"` // as in Role, of the service's spec if that has the role
+	Single bool                   `protobuf:"varint,2,opt,name=single,proto3" json:"single,omitempty"` // as in Role; only set in the endpoint table
 	// Virtual addresses by network name; in the endpoint table, by network id.
 	Addresses     map[string]string `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields

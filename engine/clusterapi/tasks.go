@@ -38,7 +38,7 @@ func (s *Server) ListTasks(
 		if !known {
 			image = v.Version(t.ServiceId, t.Version).GetTask().GetImage()
 			images[[2]string{t.ServiceId, t.Version}] = image
-			hasRoles[t.ServiceId] = len(v.Service(t.ServiceId).GetRoles()) > 0
+			hasRoles[t.ServiceId] = len(state.ServedRoles(v.Service(t.ServiceId))) > 0
 		}
 		n := nodeOf(t.NodeId)
 		t = status.Known(t, n)

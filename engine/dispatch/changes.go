@@ -39,7 +39,7 @@ func (f *feed) note(d state.Delta) {
 		}
 		if before.GetSpec() != after.GetSpec() || before.GetRemoved() != after.GetRemoved() ||
 			len(before.GetAddresses()) != len(after.GetAddresses()) ||
-			!slices.EqualFunc(before.GetRoles(), after.GetRoles(), isSameRole) ||
+			!slices.EqualFunc(state.ServedRoles(before), state.ServedRoles(after), isSameRole) ||
 			!maps.Equal(before.GetNamedSince(), after.GetNamedSince()) ||
 			state.IsAsleep(before) != state.IsAsleep(after) ||
 			(state.Replicas(before) == 0) != (state.Replicas(after) == 0) {

@@ -124,7 +124,7 @@ func (a assigner) service(svc *api.Service) *api.EndpointService {
 
 // addRoles adds a service's roles to its row. It moves their published ports to a field that older agents don't see.
 func addRoles(s *api.EndpointService, svc *api.Service) {
-	for _, r := range svc.Roles {
+	for _, r := range state.ServedRoles(svc) {
 		addresses := byNetwork(svc.Stack, r.Addresses)
 		s.Roles = append(s.Roles, &api.ServiceRole{Name: r.Name, Single: r.Single, Addresses: addresses})
 	}

@@ -17,3 +17,26 @@ func TestOlderAgentsDoNotPublishPortsOfRoles(t *testing.T) {
 	assert.Equal(t, declared[:1], s.RolePorts)
 	assert.EqualValues(t, 5432, declared[0].Publish, "the spec is unchanged")
 }
+
+// A rollout switches the spec long after the roles have got their addresses.
+func TestRolesFollowTheSpec(t *testing.T) {
+	with := func(roles ...*api.Role) *api.ServiceSpec { return &api.ServiceSpec{Task: &api.TaskSpec{Roles: roles}} }
+	single, shared := with(&api.Role{Name: "primary", Single: true}), with(&api.Role{Name: "primary"})
+	for why, c := range map[string]struct {
+		stable, now *api.ServiceSpec
+		isSingle    []bool
+	}{
+		"it becomes single":     {shared, single, []bool{true}},
+		"it stops being single": {single, shared, []bool{false}},
+		"it is being removed":   {single, with(), []bool{true}},
+		"it has been removed":   {with(), with(), nil},
+	} {
+		s := &api.EndpointService{}
+		addRoles(s, &api.Service{StableSpec: c.stable, Spec: c.now, Roles: []*api.ServiceRole{{Name: "primary"}}})
+		var got []bool
+		for _, r := range s.Roles {
+			got = append(got, r.Single)
+		}
+		assert.Equal(t, c.isSingle, got, why)
+	}
+}

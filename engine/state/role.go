@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // Roles returns the roles that a task holds, sorted: those whose checks pass, whether or not it is ready. A task that
@@ -52,15 +53,18 @@ func (w *writer) serviceRoles(svc *api.Service) []*api.ServiceRole {
 	for network, a := range svc.Addresses {
 		given[addressKey(network, a)] = true
 	}
+	before := map[string]map[string]string{}
+	for _, r := range svc.Roles {
+		before[r.Name] = r.Addresses
+	}
 	for _, v := range w.versionsOf(svc.Id) {
 		for _, declared := range v.Task.GetRoles() {
 			r := byName[declared.Name]
 			if r == nil {
 				r = &api.ServiceRole{Name: declared.Name, Addresses: map[string]string{}}
-				maps.Copy(r.Addresses, roleNamed(svc.Roles, r.Name).GetAddresses())
+				maps.Copy(r.Addresses, before[r.Name])
 				byName[r.Name] = r
 			}
-			r.Single = cmp.Or(roleNamed(svc.Spec.GetTask().GetRoles(), r.Name), declared).Single
 			for _, network := range v.Task.Networks {
 				if r.Addresses[network] != "" {
 					continue
@@ -76,10 +80,14 @@ func (w *writer) serviceRoles(svc *api.Service) []*api.ServiceRole {
 	return slices.SortedFunc(maps.Values(byName), inOrder)
 }
 
-// roleNamed returns the role with a name, or nil.
-func roleNamed[R interface{ GetName() string }](roles []R, name string) (found R) {
-	if i := slices.IndexFunc(roles, func(r R) bool { return r.GetName() == name }); i >= 0 {
-		return roles[i]
+// ServedRoles returns the roles of a service that have a name, as its spec declares them. A role that the spec has
+// dropped stays until that spec is stable. After that, its addresses are only reserved for a rollback.
+func ServedRoles(svc *api.Service) (all []*api.ServiceRole) {
+	for _, r := range svc.GetRoles() {
+		declared := cmp.Or(spec.FindRole(svc.Spec.GetTask(), r.Name), spec.FindRole(svc.StableSpec.GetTask(), r.Name))
+		if declared != nil {
+			all = append(all, &api.ServiceRole{Name: r.Name, Single: declared.Single, Addresses: r.Addresses})
+		}
 	}
-	return found
+	return all
 }

@@ -25,7 +25,7 @@ func TestRolesKeepTheirAddresses(t *testing.T) {
 	l := &log{State: state.New()}
 	for range 2 {
 		releaseWithRoles(t, l, "10.1.0.0/24", &api.Role{Name: "primary", Single: true}, &api.Role{Name: "standby"})
-		roles := l.View().Service("s/db").Roles
+		roles := state.ServedRoles(l.View().Service("s/db"))
 		require.Len(t, roles, 2)
 		assert.Equal(t, []any{"10.1.0.3", true, "10.1.0.4", false},
 			[]any{roles[0].Addresses["a"], roles[0].Single, roles[1].Addresses["a"], roles[1].Single})

@@ -25,7 +25,7 @@ func (s *summary) awaitAgents() {
 	if aliases := s.svc.Spec.Aliases; len(aliases) > 0 && s.outdated == "" {
 		s.outdated = s.tooOld("aliases", state.TrafficNeed(&api.EndpointService{Aliases: aliases}), isUp)
 	}
-	if roles := s.svc.Roles; len(roles) > 0 && s.outdated == "" {
+	if roles := state.ServedRoles(s.svc); len(roles) > 0 && s.outdated == "" {
 		s.outdated = s.tooOld("roles", state.TrafficNeed(&api.EndpointService{Roles: roles}), isUp)
 	}
 }
