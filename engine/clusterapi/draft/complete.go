@@ -93,6 +93,7 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	d.Warnings = append(d.Warnings, exposureHints(old, stack)...)
 	d.Warnings = append(d.Warnings, cookieWarnings(v, stack)...)
 	d.Warnings = append(d.Warnings, authLoopWarnings(v, stack)...)
+	d.Warnings = append(d.Warnings, rolePortWarnings(v, stack)...)
 	if d.pins != nil {
 		if err := b.resolve(ctx, old, d); err != nil {
 			return nil, err
