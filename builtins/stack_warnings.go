@@ -65,6 +65,9 @@ func (b *stackBuilder) steersNothing(s *api.ServiceSpec) {
 	switch {
 	case len(s.Routes) == 0 && !slices.ContainsFunc(s.Ports, published):
 		b.warn(s.Update.Origin, "service %q publishes no port, so its strategy has no requests to distribute", s.Name)
+	case spec.PublishesOnlyRoles(s):
+		b.warn(s.Update.Origin, "service %q publishes only ports with a role, so its strategy has no requests to "+
+			"distribute", s.Name)
 	case slices.ContainsFunc(s.Ports, http):
 	case strategy == "weighted_canary":
 		b.warn(s.Update.Origin, missing+"its strategy compares how tasks accept connections, and never sees an "+

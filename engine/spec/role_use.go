@@ -2,6 +2,7 @@ package spec
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"orch/engine/api"
@@ -15,6 +16,14 @@ func FindRole(t *api.TaskSpec, name string) *api.Role {
 		}
 	}
 	return nil
+}
+
+// PublishesOnlyRoles reports whether a service has no routes, and publishes ports that all have a role. Those follow
+// their role, so a strategy can't steer any traffic.
+func PublishesOnlyRoles(s *api.ServiceSpec) bool {
+	hasRole := func(p *api.PortSpec) bool { return p.Role != "" }
+	isSteered := func(p *api.PortSpec) bool { return p.Publish > 0 && p.Mode != api.PortHost && !hasRole(p) }
+	return len(s.Routes) == 0 && slices.ContainsFunc(s.Ports, hasRole) && !slices.ContainsFunc(s.Ports, isSteered)
 }
 
 // LacksRole says that a service doesn't declare a role, and which ones it does. It returns "" if the service has the

@@ -100,6 +100,9 @@ func (e *evaluation) idleTraffic(s *api.StackSpec) []Diagnostic {
 		case at.traffic.IsValid() && len(svc.Routes) == 0 && !slices.ContainsFunc(svc.Ports, published):
 			all = append(all, warning(at.traffic, "",
 				"r.traffic does nothing for service %q, which publishes no port", svc.Name))
+		case at.traffic.IsValid() && spec.PublishesOnlyRoles(svc):
+			all = append(all, warning(at.traffic, "",
+				"r.traffic does nothing for service %q, which publishes only ports with a role", svc.Name))
 		case at.mirror.IsValid():
 			all = append(all, warning(at.mirror, "",
 				`r.traffic mirrors nothing of service %q, which publishes no port of protocol "http"`, svc.Name))

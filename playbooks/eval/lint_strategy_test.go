@@ -68,3 +68,23 @@ func TestTrafficWithoutPorts(t *testing.T) {
 		t.Errorf("got %v, %v", r, err)
 	}
 }
+
+func TestTrafficWithOnlyPortsOfRoles(t *testing.T) {
+	r, err := evalJSON(t, `def halves(r):
+    r.traffic(new = 50)
+    return r.succeed()
+
+def db(name, *ports):
+    return service(name, image = "x", update = rollout(strategy = halves), roles = {"primary": health.tcp(80)},
+        ports = list(ports))
+
+stack("s", services = [
+    db("a", port(80, publish = 80, role = "primary")),
+    db("b", port(80, publish = 81, role = "primary"), port(82, publish = 82)),
+])
+`, "")
+	if err != nil || len(r.Warnings) != 1 ||
+		r.Warnings[0].Message != `r.traffic does nothing for service "a", which publishes only ports with a role` {
+		t.Errorf("got %v, %v", r, err)
+	}
+}

@@ -63,6 +63,10 @@ def test_weighted_canary_needs_a_published_port(t):
     t.contains(t.plan("testdata/traffic.star", params).warnings[0], 'service "web" publishes no port')
     t.eq(t.plan("testdata/traffic.star", {"strategy": "weighted_canary"}).warnings, [])
 
+def test_weighted_canary_cannot_steer_the_port_of_a_role(t):
+    params = {"strategy": "weighted_canary", "protocol": "tcp", "role": "primary"}
+    t.contains(t.plan("testdata/traffic.star", params).warnings[0], "publishes only ports with a role")
+
 def test_weighted_canary_warns_that_connections_show_no_errors(t):
     params = {"strategy": "weighted_canary", "protocol": "tcp"}
     t.contains(t.plan("testdata/traffic.star", params).warnings[0], "never sees an HTTP error")

@@ -13,11 +13,13 @@ strategies = dict(
 
 published = param("port", default = 80, doc = "published port; 0: none")
 protocol = param("protocol", default = "http", doc = "protocol of the port")
+port_role = param("role", default = "", doc = "role of the port, if any")
 web = service(
     "web",
     image = "web:2",
     replicas = 4,
-    ports = [port(80, publish = published or None, protocol = protocol)],
+    ports = [port(80, publish = published or None, protocol = protocol, role = port_role or None)],
+    roles = {port_role: health.tcp(80)} if port_role else {},
     update = rollout(
         strategy = strategies[param("strategy", choices = strategies.keys(), doc = "name of the strategy")],
         params = param("how", default = {}, doc = "params of the strategy"),
