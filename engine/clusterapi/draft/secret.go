@@ -56,7 +56,7 @@ func (b *Builder) secrets(v state.View, d *Draft) error {
 			d.secrets = append(d.secrets, value)
 		}
 		sec.Digest = value.Digest
-		if err := d.checkKeepsFixed(v, spec.Find(running, sec.Name), sec); err != nil {
+		if err := d.keepFixed(v, spec.Find(running, sec.Name), sec); err != nil {
 			return err
 		}
 		values[sec.Name] = value

@@ -24,17 +24,16 @@ func CheckFixed(v state.View, owner, name, digest string) error {
 	return nil
 }
 
-// checkKeepsFixed refuses a draft that gives another value to a secret with rotate = False. Only a playbook without
-// that argument may do so; a rollback to a release without it may not. was is the secret as the stack runs it, or nil.
-func (d *Draft) checkKeepsFixed(v state.View, was, sec *api.SecretSpec) error {
+// keepFixed refuses a draft that gives another value to a secret with rotate = False. Only a playbook can remove that
+// argument, so a rollback to a release without it keeps it. was is the secret as the stack runs it, or nil.
+func (d *Draft) keepFixed(v state.View, was, sec *api.SecretSpec) error {
+	if was.GetFixed() && !sec.Fixed && d.bundle == nil {
+		sec.Fixed, sec.FixedAdvice = true, was.FixedAdvice
+	}
 	stack := d.Release.Spec.Name
 	kept := v.CurrentSecret(stack, sec.Name) // it may have outlived the stack, with its volumes
-	switch before := cmp.Or(was.GetDigest(), kept.GetDigest()); {
-	case before == "" || before == sec.Digest:
-	case sec.Fixed:
+	if before := cmp.Or(was.GetDigest(), kept.GetDigest()); sec.Fixed && before != "" && before != sec.Digest {
 		return fixedRefusal(stack, sec)
-	case was.GetFixed() && d.bundle == nil:
-		return fixedRefusal(stack, was)
 	}
 	return nil
 }
