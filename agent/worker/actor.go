@@ -66,6 +66,8 @@ type actor struct {
 	// outage changes what is reported of status while the runtime doesn't answer.
 	outage       task.Outage
 	inspectError string // of the latest attempt to observe the task
+	// endRoleChecks makes checkRoles start over. It is nil until that has begun.
+	endRoleChecks context.CancelFunc
 	// unproven is the health check of the task's image if an older orch has started the task, which didn't run it. It
 	// only counts once it has succeeded: perhaps it never did.
 	unproven *api.HealthCheck

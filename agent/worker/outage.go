@@ -142,6 +142,7 @@ func (a *actor) setOutage(reason string, w *witness) bool {
 		if !signs.Runs() {
 			if next.Unobserved = a.outage.Unobserved; next.Unobserved.IsZero() {
 				next.Unobserved = time.Now()
+				a.dropRoles()
 			}
 		}
 	}

@@ -22,6 +22,7 @@ import (
 type outage struct {
 	*rig
 	refuses atomic.Bool // tasks refuse TCP connections
+	exits   atomic.Bool // the commands of checks fail, if they can run
 }
 
 func outageBubble(t *testing.T, test func(*outage)) {
@@ -58,7 +59,10 @@ func (o *outage) checks(
 	_ = health.Run(ctx, c, func(ctx context.Context) error {
 		switch {
 		case c.Type == api.HealthCmd:
-			return health.Probe(ctx, c, health.Target{Exec: exec})
+			if err := health.Probe(ctx, c, health.Target{Exec: exec}); err != nil || !o.exits.Load() {
+				return err
+			}
+			return errors.New("exited with code 1")
 		case o.refuses.Load():
 			return errors.New("connection refused")
 		}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 )
 
@@ -12,19 +14,23 @@ import (
 // actor's calls to the runtime, so roles keep changing while that is down or hangs.
 func (a *actor) checkRoles(ctx context.Context) {
 	for len(a.t.Spec.Roles) > 0 && ctx.Err() == nil {
-		checked := a.checkable()
 		during, cancel := context.WithCancel(ctx)
+		a.mu.Lock()
+		a.endRoleChecks = cancel
+		a.mu.Unlock()
+		checked := a.checkable()
 		var checks sync.WaitGroup
 		if checked != nil {
 			for _, r := range a.t.Spec.Roles {
-				check, report := sinceStart(r.Check, checked.StartedAt.AsTime()), func(h Health) { a.role(r.Name, h) }
+				check := sinceStart(r.Check, checked.StartedAt.AsTime())
+				report := func(h Health) { a.role(during, r.Name, h) }
 				checks.Go(func() { a.check(during, check, checked.Address, a.checkCommand(during), report) })
 			}
 		}
-		for now := checked; ctx.Err() == nil && (now == nil) == (checked == nil) &&
+		for now := checked; during.Err() == nil && (now == nil) == (checked == nil) &&
 			now.GetAddress() == checked.GetAddress(); now = a.checkable() {
 			select {
-			case <-ctx.Done():
+			case <-during.Done():
 			case <-a.announced.C():
 			}
 		}
@@ -38,7 +44,7 @@ func (a *actor) checkRoles(ctx context.Context) {
 func (a *actor) checkable() *api.TaskStatus {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.reported || !mayHaveRoles(a.status) {
+	if !a.reported || !mayHaveRoles(a.status) || !a.outage.Unobserved.IsZero() {
 		return nil
 	}
 	return a.status
@@ -48,11 +54,22 @@ func mayHaveRoles(s *api.TaskStatus) bool {
 	return hasStarted(s) && s.State <= api.TaskState_TASK_STATE_RUNNING
 }
 
+// dropRoles ends the task's roles and their checks, whose last results may be out of date by the time that the task can
+// be observed again. Only a probe that passes then brings a role back. a.mu is held.
+func (a *actor) dropRoles() {
+	if a.endRoleChecks != nil {
+		a.endRoleChecks()
+	}
+	a.status = proto.CloneOf(a.status)
+	a.status.Roles = nil
+}
+
 // role applies the result of a role's check. A task that had the role when this agent started keeps it until the check
 // has failed as often as it allows, so that a restart leaves no gap.
-func (a *actor) role(name string, h Health) {
+func (a *actor) role(during context.Context, name string, h Health) {
 	a.update(func(s *api.TaskStatus) {
 		switch at, has := slices.BinarySearch(s.Roles, name); {
+		case during.Err() != nil: // dropRoles may have overtaken the result
 		case h.Healthy && !has:
 			s.Roles = slices.Insert(s.Roles, at, name)
 		case h.GivenUp && has:

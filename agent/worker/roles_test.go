@@ -2,8 +2,10 @@ package worker_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/agent/worker"
 	"orch/engine/api"
@@ -36,5 +38,30 @@ func TestRolesFollowTheirChecks(t *testing.T) {
 		r.rt.exit("a", 1)
 		r.settle(0)
 		assert.Empty(t, r.known["a"].Roles, "after its end")
+	})
+}
+
+// A role that comes back counts as the newest claim, and takes the connections away from the task that has it now.
+func TestARoleNeedsAPassingProbeAfterAnOutage(t *testing.T) {
+	outageBubble(t, func(o *outage) {
+		o.assign(true, as("a", func(a *api.Assignment) {
+			a.Spec.Roles = []*api.Role{{Name: "primary", Check: &api.HealthCheck{
+				Type: api.HealthCmd, Command: []string{"echo", "ok"}, Interval: durationpb.New(time.Second), Retries: 9,
+			}}}
+		}))
+		afterOutage := func(fails bool) []string {
+			o.settle(time.Minute)
+			assert.NotEmpty(t, o.known["a"].Roles)
+			o.set(goDown)
+			o.settle(time.Minute)
+			assert.Empty(t, o.known["a"].Roles)
+			o.exits.Store(fails)
+			o.set(comeUp)
+			o.settle(5 * time.Second)
+			assert.Nil(t, o.known["a"].UnobservedSince)
+			return o.known["a"].Roles
+		}
+		assert.NotEmpty(t, afterOutage(false))
+		assert.Empty(t, afterOutage(true))
 	})
 }
