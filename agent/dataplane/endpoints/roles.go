@@ -73,6 +73,23 @@ func (t *table) leadToRole(
 	}
 }
 
+// mergeRoles makes the route of a port that two services share end connections with a role if either one has a role.
+// Connections to the tasks of a service without one are kept, so that they can still drain.
+func (t *table) mergeRoles(into, other *api.Route) {
+	if !into.ForRole && !other.ForRole {
+		return
+	}
+	into.Kept = append(into.Kept, other.Kept...)
+	for _, r := range []*api.Route{into, other} {
+		if !r.ForRole {
+			for _, e := range t.byService[r.Service] {
+				into.Kept = append(into.Kept, e.TaskId)
+			}
+		}
+	}
+	into.ForRole = true
+}
+
 // roleVirtual is the virtual address of a role in one network.
 type roleVirtual struct {
 	network, address string

@@ -62,6 +62,20 @@ func TestWhereARoleLeads(t *testing.T) {
 	check("", "", "the node knows better than the table")
 }
 
+func TestARoleLastsThroughAHandoverOfItsPort(t *testing.T) {
+	for _, other := range []string{"s/aaa", "s/zzz"} {
+		tab := withPrimary()
+		tab.endpoints["3"].RoleSince, tab.endpoints["3"].Unreachable = since(5), true
+		tab.follow(&api.Endpoints{
+			Services:  []*api.EndpointService{{Id: other, Ports: []*api.PortSpec{{Target: 80, Publish: 8080}}}},
+			Endpoints: []*api.Endpoint{{TaskId: "draining", ServiceId: other, NodeId: "n", Draining: true}},
+		})
+		route := tab.routes("n", nil)[0]
+		assert.True(t, route.ForRole, other)
+		assert.ElementsMatch(t, []string{"3", "draining"}, route.Kept, other)
+	}
+}
+
 func TestHoldersAreProbedWhileTheEngineCannotTell(t *testing.T) {
 	tab, local := withPrimary(), map[string]Local{"1": {Namespace: "ns"}}
 	tab.endpoints["3"].RoleSince, tab.nodes["m"].Suspect = since(5), false

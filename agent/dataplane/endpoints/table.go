@@ -142,6 +142,7 @@ func (t *table) routes(node string, local map[string]Local) []*api.Route {
 	for _, r := range all {
 		if last := len(merged) - 1; last >= 0 && merged[last].Port == r.Port && merged[last].HostIp == r.HostIp &&
 			merged[last].Protocol == r.Protocol && merged[last].Rule == nil && r.Rule == nil {
+			t.mergeRoles(merged[last], r)
 			merged[last].Targets = append(merged[last].Targets, r.Targets...)
 			merged[last].Autoscaled = cmp.Or(merged[last].Autoscaled, r.Autoscaled)
 			continue
