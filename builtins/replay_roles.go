@@ -1,8 +1,6 @@
 package builtins
 
 import (
-	"slices"
-
 	"go.starlark.net/starlark"
 
 	"orch/engine/api"
@@ -16,17 +14,17 @@ var holdersFunc = &Func{
 	Returns: "list of str",
 	Params: []Param{
 		{Name: "role", Kind: textKind, Default: "None", Position: true,
-			Doc: "A role of the old or the new version. None means all roles with single = True; if there are " +
-				"none, the list is empty."},
+			Doc: "A role of the old or the new version. None means the slots to replace last, in that order: " +
+				"those with a role that no other task has, and then those with a role that has single = True."},
 	},
 	Example: `primaries = r.holders("primary")
 r.replace([slot for slot in r.slots() if slot not in primaries])`,
 }
 
-// holders journals no op for a service without single roles, so older engines never meet one.
+// holders journals no op for a service without roles, so older engines never meet one.
 func (p *Replay) holders(c *call) (starlark.Value, error) {
 	role, from, to := c.str("role"), p.rollout.From.GetTask(), p.rollout.To.GetTask()
-	if role == "" && !slices.ContainsFunc(slices.Concat(from.GetRoles(), to.GetRoles()), (*api.Role).GetSingle) {
+	if role == "" && len(from.GetRoles())+len(to.GetRoles()) == 0 {
 		return stringList(nil), nil
 	}
 	if why := spec.LacksRole(p.rollout.To, role); why != "" && spec.FindRole(from, role) == nil {

@@ -4440,7 +4440,7 @@ type Op struct {
 	Interval  *durationpb.Duration   `protobuf:"bytes,18,opt,name=interval,proto3" json:"interval,omitempty"`                     // analyze
 	FailLimit int32                  `protobuf:"varint,19,opt,name=fail_limit,json=failLimit,proto3" json:"fail_limit,omitempty"` // analyze: number of bad samples that is tolerated
 	// event: its text; wait_signal: the signal's name; run: the job's; snapshot: the volumes'; holders: the role's, or
-	// empty for all single roles
+	// empty for the slots to replace last
 	Text     string            `protobuf:"bytes,20,opt,name=text,proto3" json:"text,omitempty"`
 	Origin   string            `protobuf:"bytes,21,opt,name=origin,proto3" json:"origin,omitempty"`                                                                           // "file:line:col" of the call
 	By       string            `protobuf:"bytes,22,opt,name=by,proto3" json:"by,omitempty"`                                                                                   // wait_signal: who sent it

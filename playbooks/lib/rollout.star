@@ -20,7 +20,7 @@ def rolling(
         on_failure = "rollback"):
     """Replaces the tasks in batches. This is the default strategy.
 
-    Tasks that have a role with single = True come last.
+    A task that is the only one with a role comes last, and one whose role has single = True last of all.
 
     Args:
       r: the rollout; see `orch doc r`.
@@ -286,7 +286,7 @@ def _replace_in_batches(r, slots, parallelism, order, monitor, hours):
     return None
 
 def _take_batch(r, batches):
-    """Removes the next batch from the list and returns it. Slots that have a single role now stay until the end."""
+    """Removes the next batch from the list and returns it. The slots of r.holders() come last, one by one."""
     holders = r.holders()
     for i in range(len(batches) if holders else 0):
         others = [slot for slot in batches[i] if slot not in holders]
@@ -295,6 +295,13 @@ def _take_batch(r, batches):
             if not batches[i]:
                 batches.pop(i)
             return others
+    for slot in holders:
+        for i in range(len(batches)):
+            if slot in batches[i]:
+                batches[i].remove(slot)
+                if not batches[i]:
+                    batches.pop(i)
+                return [slot]
     return batches.pop(0)
 
 def _most_batches(r, batches):

@@ -63,10 +63,11 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 		return &api.Op{Kind: api.OpFail, Policy: s.onFailure(), Reason: last.Reason, Engine: true}
 	}
 	if rest := s.remaining(); len(rest) > 0 {
-		if others := s.withoutHolders(rest); len(others) > 0 {
-			rest = others
-		} else if op := s.awaitUpdated(journal); op != nil {
-			return op
+		rest, turn := s.turns().first(rest)
+		if turn != turnOfOthers {
+			if op := s.awaitUpdated(journal); op != nil {
+				return op
+			}
 		}
 		order := cmp.Or(s.r.Policy.GetOrder(), api.OrderStartFirst)
 		return &api.Op{Kind: api.OpReplace, Slots: ids(rest), Order: order, Engine: true}

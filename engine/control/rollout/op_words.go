@@ -82,7 +82,7 @@ func wordsOf(op *api.Op, format func(time.Duration) string, isRollback bool) (w 
 		w.sentence, w.note, w.args = "Record an event", op.Text, strconv.Quote(op.Text)
 	case api.OpHolders:
 		w.label = prefixed(" of ", op.Text) + prefixed(" ", strings.Join(slots, " "))
-		w.sentence, w.note = "Find the tasks with a single role", prefixed("Found ", prose.FirstFew(slots))
+		w.sentence, w.note = "Find the tasks to replace last", prefixed("Found ", prose.FirstFew(slots))
 		if op.Text != "" {
 			w.sentence, w.args = "Find the tasks with the role "+op.Text, strconv.Quote(op.Text)
 		}

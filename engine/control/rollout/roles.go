@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -8,30 +9,62 @@ import (
 	"orch/engine/state"
 )
 
-// Replacing the holder of a single role makes its program elect another one. If that happens last, it happens once,
+// Replacing the only holder of a role makes its program elect another one. If that happens last, it happens once,
 // because all candidates have their new version by then. So the holders are looked up again before each batch.
 
-// holds reports whether a task of a slot has a role now; "" stands for any single one.
-func (s *step) holds(slot *api.Slot, role string) bool {
-	return len(s.svc.Roles) > 0 && slices.ContainsFunc(s.view.TasksIn(slot.Id), func(t *api.Task) bool {
-		return slices.ContainsFunc(state.Roles(t), func(held string) bool {
-			declared := s.view.Version(t.ServiceId, t.Version).GetTask()
-			return held == role || role == "" && spec.FindRole(declared, held).GetSingle()
-		})
-	})
-}
+// The turns in which slots are replaced.
+const (
+	turnOfOthers       = iota
+	turnOfSoleHolder   // no other task has one of its roles now
+	turnOfSingleHolder // it has a role that is declared single
+	turnCount
+)
 
-// findHolders ends an op with the slots that have its role.
-func (s *step) findHolders(op *api.Op) {
-	for _, slot := range s.slots {
-		if s.holds(slot, op.Text) {
-			op.Slots = append(op.Slots, slot.Id)
+// turns has the turn of each slot, by id.
+type turns map[string]int
+
+func (s *step) turns() turns {
+	if len(s.svc.Roles) == 0 {
+		return nil
+	}
+	all, holders := turns{}, map[string][]*api.Task{}
+	for _, t := range s.view.TasksOf(s.svc.Id) {
+		for _, role := range state.Roles(t) {
+			holders[role] = append(holders[role], t)
+			if spec.FindRole(s.view.Version(t.ServiceId, t.Version).GetTask(), role).GetSingle() {
+				all[t.SlotId] = turnOfSingleHolder
+			}
 		}
 	}
-	s.end(op, true)
+	for _, tasks := range holders {
+		if slot := tasks[0].SlotId; len(tasks) == 1 {
+			all[slot] = max(all[slot], turnOfSoleHolder)
+		}
+	}
+	return all
 }
 
-// withoutHolders returns those of some slots that have no single role.
-func (s *step) withoutHolders(slots []*api.Slot) []*api.Slot {
-	return slices.DeleteFunc(slices.Clone(slots), func(slot *api.Slot) bool { return s.holds(slot, "") })
+func (t turns) compare(a, b *api.Slot) int { return cmp.Compare(t[a.Id], t[b.Id]) }
+
+// first returns the slots with the earliest turn, and that turn. There must be at least one slot.
+func (t turns) first(slots []*api.Slot) ([]*api.Slot, int) {
+	turn := t[slices.MinFunc(slots, t.compare).Id]
+	return slices.DeleteFunc(slices.Clone(slots), func(slot *api.Slot) bool { return t[slot.Id] != turn }), turn
+}
+
+// findHolders ends an op with the slots that have its role or, without one, with those to replace last, in their order.
+func (s *step) findHolders(op *api.Op) {
+	turns := s.turns()
+	holds := func(t *api.Task) bool { return slices.Contains(state.Roles(t), op.Text) }
+	found := slices.DeleteFunc(slices.Clone(s.slots), func(slot *api.Slot) bool {
+		if op.Text == "" {
+			return turns[slot.Id] == turnOfOthers
+		}
+		return !slices.ContainsFunc(s.view.TasksIn(slot.Id), holds)
+	})
+	if op.Text == "" {
+		slices.SortStableFunc(found, turns.compare)
+	}
+	op.Slots = append(op.Slots, ids(found)...)
+	s.end(op, true)
 }

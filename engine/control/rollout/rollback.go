@@ -14,7 +14,7 @@ import (
 const beginsRollback = "rollback"
 
 // rollback returns the next op that brings slots back to a version: first, all at once, those that lose nothing by it;
-// then the rest in the policy's batches, the holders of single roles last. Tasks of that version that still run are
+// then the rest in the policy's batches, the only holders of roles last. Tasks of that version that still run are
 // used again.
 func (s *step) rollback(journal []*api.Op) *api.Op {
 	policy := s.rollbackPolicy()
@@ -45,9 +45,7 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 		if err != nil {
 			size = 1
 		}
-		if others := s.withoutHolders(remaining); len(others) > 0 {
-			remaining = others
-		}
+		remaining, _ = s.turns().first(remaining)
 		batch = remaining[:min(size, len(remaining))]
 	}
 	return &api.Op{Kind: api.OpReplace, Slots: ids(batch), Order: policy.Order, Engine: true}

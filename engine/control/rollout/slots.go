@@ -174,9 +174,7 @@ func (s *step) adopt(op *api.Op) {
 			}
 			return state.CompareSlots(b.Key, a.Key)
 		})
-		old = slices.Concat(s.withoutHolders(old), slices.DeleteFunc(old, func(slot *api.Slot) bool {
-			return !s.holds(slot, "")
-		}))
+		slices.SortStableFunc(old, s.turns().compare)
 		surplus := len(s.slots) + len(group) - int(state.Replicas(s.svc))
 		old = old[:max(min(surplus, len(old)), 0)]
 	}

@@ -66,19 +66,17 @@ func (s *step) whyNotBeside() string {
 }
 
 // byFitness returns the slots in the order in which they get twins: first those that have yet to be updated, and among
-// them those whose nodes take new tasks, and then those without a single role.
+// them those whose nodes take new tasks, and then those whose roles let them go first.
 func (s *step) byFitness() []*api.Slot {
+	turns := s.turns()
 	rank := func(slot *api.Slot) (n int) {
 		if slot.Version == s.target() {
-			n += 4
+			n += 2 * turnCount
 		}
 		if !takesTasks(s.view.Node(slot.NodeId)) {
-			n += 2
+			n += turnCount
 		}
-		if s.holds(slot, "") {
-			n++
-		}
-		return n
+		return n + turns[slot.Id]
 	}
 	return slices.SortedStableFunc(slices.Values(s.slots), func(a, b *api.Slot) int {
 		return cmp.Compare(rank(a), rank(b))

@@ -33,7 +33,7 @@
 //	global: new nodes, removed nodes, constraints:
 //	    global global_with_constraint global_follows_nodes
 //	roles: dependents wait for one, and updates and rollbacks take its holder last:
-//	    role_dependency role_holder_last
+//	    role_dependency role_holder_last role_sole_holder_last
 //	rolling update: parallelism, delay, order:
 //	    rolling_stop_first rolling_start_first rolling_all_at_once TestStopFirstAvailability
 //	nothing lost: a task stops once its successor is in rotation on every node, no node sends

@@ -47,7 +47,7 @@ func (Rolling) Next(q rollout.Question) (*api.Op, error) {
 			at++
 		}
 		var batch, holders []string
-		if slices.ContainsFunc(roles, (*api.Role).GetSingle) {
+		if len(roles) > 0 {
 			if at == len(q.Journal) {
 				return &api.Op{Kind: api.OpHolders}, nil
 			}
@@ -77,7 +77,8 @@ func (Rolling) Next(q rollout.Question) (*api.Op, error) {
 	return &api.Op{Kind: api.OpSucceed}, nil
 }
 
-// takeBatch returns the next batch and the remaining ones, in which holders stay until the end.
+// takeBatch returns the next batch and the remaining ones, in which holders stay until the end. Those come one
+// by one, in their order.
 func takeBatch(batches [][]string, holders []string) (batch []string, rest [][]string) {
 	for i := 0; i < len(batches) && len(holders) > 0; i++ {
 		var kept []string
@@ -90,6 +91,14 @@ func takeBatch(batches [][]string, holders []string) (batch []string, rest [][]s
 		}
 		if batches[i] = kept; batch != nil {
 			return batch, slices.DeleteFunc(batches, func(b []string) bool { return b == nil })
+		}
+	}
+	for _, slot := range holders {
+		for i, b := range batches {
+			if at := slices.Index(b, slot); at >= 0 {
+				batches[i] = slices.Delete(b, at, at+1)
+				return []string{slot}, slices.DeleteFunc(batches, func(b []string) bool { return len(b) == 0 })
+			}
 		}
 	}
 	return batches[0], batches[1:]
