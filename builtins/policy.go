@@ -98,8 +98,9 @@ func dependencyFunc(condition, doc, example string, more ...Param) *Func {
 		build: func(c *call) (starlark.Value, error) {
 			d := &api.Dependency{Condition: condition, Timeout: c.duration("timeout"), Origin: c.origin()}
 			if condition == api.ConditionReady {
-				if d.Role = c.str("role"); c.values[c.indexOf("role")] != nil && !validServiceName(d.Role) {
-					c.errorf("role", wantName, d.Role)
+				d.Role = c.str("role")
+				if err := spec.CheckRoleName(d.Role); err != nil && c.values[c.indexOf("role")] != nil {
+					c.errorf("role", "invalid role %q: %v", d.Role, err)
 				}
 			}
 			v := c.made("dependency", condition, d, nil)

@@ -18,9 +18,10 @@ var roleFunc = &Func{
 	Name: "role",
 	Doc: "A role that a task has while a check passes, whether or not the task is ready, such as the primary of a " +
 		"database.\n" +
-		"The name ROLE.SERVICE and ports with this role lead to the tasks that have it. Their connections are reset " +
-		"when a task loses it. orch only observes roles: the program decides which task has one. In a service's " +
-		"roles, a check on its own is short for role(CHECK).",
+		"The name ROLE.SERVICE and ports with this role lead to the tasks that have it, and reset connections when " +
+		"it ends.\n" +
+		"orch only observes roles: the program decides which task has one.\n" +
+		"In a service's roles, a check on its own is short for role(CHECK).",
 	Returns: "role",
 	Params: []Param{
 		{Name: "check", Kind: roleCheckKind, Position: true,

@@ -8,3 +8,4 @@ port(53, publish = 53, protocol = "udp", role = "primary")  ### role is for prot
 port(5432, mode = "host", role = "primary")  ### role is for mode "ingress"
 secret("s", generate = 8, rotate = "30d")  ### rotate must be True, False or a sentence
 ready(service("n", image = "x"), role = "primary")  ### "n" has no role "primary", because it declares no roles
+ready(external("shop/db"), role = "tasks")  ### invalid role "tasks": tasks.SERVICE already resolves
