@@ -171,6 +171,13 @@ func TestTaskView(t *testing.T) {
 	require.NotContains(t, page, `id="console"`)
 }
 
+func TestTasksShowTheirRoles(t *testing.T) {
+	c := newServiceCluster(1)
+	c.tasks[0].Status.Roles = []string{"backup", "primary"}
+	require.Contains(t, c.text(t, "/service/shop/web"), "backup, primary")
+	require.Contains(t, c.text(t, "/task/shop/web.1%231"), "backup, primary")
+}
+
 func TestRemovedTaskHasItsLog(t *testing.T) {
 	c := newServiceCluster(1)
 	c.explainErr = connect.NewError(connect.CodeNotFound, errors.New("there is no task"))
