@@ -70,7 +70,7 @@ func (p *Plane) probeHolders(ctx context.Context) {
 	}
 }
 
-// silentFrom returns those of the addresses that don't answer a probe from a namespace, as keys.
+// silentFrom returns the addresses that don't answer a probe from a namespace, as keys.
 func (p *Plane) silentFrom(ctx context.Context, path string, addresses []string) (silent map[string][]string) {
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
@@ -83,7 +83,7 @@ func (p *Plane) silentFrom(ctx context.Context, path string, addresses []string)
 		return err
 	})
 	if _, ended := os.Stat(path); ended != nil {
-		return nil // the silence may be that of the task which sent the probes
+		return nil // the task that sent the probes may be the one that is cut off
 	}
 	if err != nil {
 		p.cfg.Logger.Warn("cannot probe the tasks that have roles; retrying", "error", err)

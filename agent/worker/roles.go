@@ -40,7 +40,7 @@ func (a *actor) checkRoles(ctx context.Context) {
 }
 
 // checkable returns the task's status if it may have roles, or nil. The engine's status won't do: after a reboot,
-// its address may be that of another task.
+// its address may belong to another task.
 func (a *actor) checkable() *api.TaskStatus {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -93,7 +93,7 @@ func (im *importer) addReleasedConfigs(s *service, m mounted, found *Found) {
 	}
 }
 
-// addFile adds a file to those of the playbook, with a prefix before its path.
+// addFile adds a file to the playbook, with a prefix before its path.
 func (im *importer) addFile(prefix string, f File, at []string) {
 	im.files[prefix+inBundle(f.Path)] = f.Content
 	im.addresses(nil, f.Path, text(f.Content), at)

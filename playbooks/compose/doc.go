@@ -92,7 +92,7 @@ type Playbook struct {
 	Lines  []Place           // of each line of Text, in the Compose files
 	Files  map[string][]byte // that the playbook reads, by path from its own folder
 	Params []Param
-	// Profiles are those of the project's services. Each is also the name of a param.
+	// Profiles has the profiles of the project's services. Each is also the name of a param.
 	Profiles []string
 	Secrets  []Secret // whose values it needs before it can be deployed
 	// Variables are those of the project that aren't among Params: their values are in Text or in Secrets.

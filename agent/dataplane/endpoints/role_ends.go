@@ -72,7 +72,7 @@ func (r *roleEnds) take(again map[string]bool) (all []*api.Namespace) {
 // RolesChanged returns a channel that has a value when AfterRoles may return namespaces.
 func (p *Controller) RolesChanged() <-chan struct{} { return p.rolesChanged.C() }
 
-// AfterRoles returns the namespaces in which a role has ended since the last call, and those of the tasks in again.
+// AfterRoles returns the namespaces in which a role has ended since the last call, and where the tasks in again run.
 // They only have the virtual addresses of roles.
 func (p *Controller) AfterRoles(again map[string]bool) []*api.Namespace {
 	p.mu.Lock()

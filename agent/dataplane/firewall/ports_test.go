@@ -61,7 +61,7 @@ func query(t *testing.T, c net.Conn) string {
 	return string(b[:n])
 }
 
-// masquerade adds a rule that masquerades everything, as those of VPN servers do.
+// masquerade adds a rule that masquerades everything, as VPN servers do.
 func masquerade() error {
 	c := new(nftables.Conn)
 	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyIPv4, Name: "other"})

@@ -18,7 +18,7 @@ type tenure struct {
 	end context.CancelFunc
 }
 
-// setTenures ends the tenures of the tasks that a route no longer has, and starts those of new ones; b.mu is held.
+// setTenures ends the tenures of the tasks that a route no longer has, and starts them for new ones; b.mu is held.
 func (b *backend) setTenures(r *api.Route) {
 	if b.forRole.Store(r.GetForRole()); !r.GetForRole() && len(b.tenures) == 0 {
 		return

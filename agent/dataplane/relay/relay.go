@@ -39,7 +39,7 @@ const (
 )
 
 // clientHeader has the address of the client of a port that keeps it, and otherwise noClient. Nodes of 0.1.0 don't send
-// it, so their connections may be those of any client.
+// it, so their connections may come from any client.
 const clientHeader, noClient = "Orch-Client", "none"
 
 func http2() *http.HTTP2Config {

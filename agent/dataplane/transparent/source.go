@@ -54,7 +54,7 @@ func choose(client netip.Addr, t *api.Target, relayed bool, subnets []netip.Pref
 // subnetsMaxAge is how long a new Docker network may go unnoticed.
 const subnetsMaxAge = time.Second
 
-// containerSubnets returns the subnets of this host's containers. If they can't be read, those of the last call stay.
+// containerSubnets returns the subnets of this host's containers. If they can't be read, the last result stays.
 func (s *Sources) containerSubnets(now time.Time) []netip.Prefix {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -59,7 +59,7 @@ func (rs registries) head(
 	return digest, err
 }
 
-// repository is that of an image at one endpoint.
+// repository is an image's repository at one endpoint.
 type repository struct {
 	client *auth.Client
 	url    *url.URL

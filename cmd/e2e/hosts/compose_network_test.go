@@ -28,7 +28,7 @@ services:
 networks: {%[3]s: %[7]s}
 `
 
-// TestComposeExternalNetworks: names resolve across hosts on a network of Docker and on that of another project, and
+// TestComposeExternalNetworks: names resolve across hosts on a Docker network and on another project's network, and
 // between tasks and other containers on one host. Each project only converges if its health checks reach their names.
 func TestComposeExternalNetworks(t *testing.T) {
 	w := newWorld(t)

@@ -42,7 +42,7 @@ func (c *dataCheck) unappliedChanges(isRollback bool) {
 	}
 }
 
-// changedOptions refuses a driver or options that differ from those of a volume's copies, since Docker can't change
+// changedOptions refuses a driver or options that differ from what a volume's copies have, since Docker can't change
 // them. It only warns if the stack runs like that already, or returns to a release that did: either keeps the data that
 // the tasks have now. old is nil if the stack doesn't run with the volume.
 func (c *dataCheck) changedOptions(old, vol *api.VolumeSpec, rows []*api.Volume, isRollback bool) {

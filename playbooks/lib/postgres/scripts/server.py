@@ -136,7 +136,7 @@ def create():
 
 
 def adopt():
-    """Makes the data that of a primary which Patroni can log in to."""
+    """Prepares the data for a primary that Patroni can log in to."""
     check_version(volume.version())
     os.chmod(volume.DATA, 0o700)
     for name in "standby.signal", "postmaster.pid", "patroni.dynamic.json":
@@ -158,7 +158,7 @@ def has_lower_limits(running):
 
 
 def kill():
-    """Kills all processes that work in the data directory, which are those of PostgreSQL."""
+    """Kills PostgreSQL: all processes that work in the data directory."""
     for link in glob.glob("/proc/[0-9]*/cwd"):
         with contextlib.suppress(OSError):
             if os.readlink(link) == volume.DATA:
