@@ -186,11 +186,14 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 		checks.Go(func() { a.check(during, sinceStart(h, seen.StartedAt), seen.Address, exec, report) })
 	}
 	ready, live := a.t.Readiness(seen), a.t.Spec.Liveness
+	a.mu.Lock()
+	wasReady := a.status.Ready
+	a.mu.Unlock()
 	if ready != nil && proto.Equal(ready, live) { // one check does for both
-		check(ready, func(h Health) { a.readiness(h); liveness(h) })
+		check(afterPass(ready, wasReady), func(h Health) { a.readiness(h); liveness(h) })
 	} else {
 		if ready != nil {
-			check(ready, a.readiness)
+			check(afterPass(ready, wasReady), a.readiness)
 		}
 		if live != nil {
 			check(live, liveness)
@@ -239,6 +242,15 @@ func sinceStart(h *api.HealthCheck, started time.Time) *api.HealthCheck {
 	if left := time.Until(started.Add(h.StartPeriod.AsDuration())); left > 0 {
 		h.StartPeriod = durationpb.New(left)
 	} else {
+		h.StartPeriod = nil
+	}
+	return h
+}
+
+// afterPass returns a check without its start period if it has passed before, as for an earlier run of the agent.
+func afterPass(h *api.HealthCheck, hasPassed bool) *api.HealthCheck {
+	if hasPassed {
+		h = proto.CloneOf(h)
 		h.StartPeriod = nil
 	}
 	return h

@@ -22,7 +22,8 @@ func (a *actor) checkRoles(ctx context.Context) {
 		var checks sync.WaitGroup
 		if checked != nil {
 			for _, r := range a.t.Spec.Roles {
-				check := sinceStart(r.Check, checked.StartedAt.AsTime())
+				check := afterPass(r.Check, slices.Contains(checked.Roles, r.Name))
+				check = sinceStart(check, checked.StartedAt.AsTime())
 				report := func(h Health) { a.role(during, r.Name, h) }
 				checks.Go(func() { a.check(during, check, checked.Address, a.checkCommand(during), report) })
 			}

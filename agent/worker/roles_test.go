@@ -65,3 +65,24 @@ func TestARoleNeedsAPassingProbeAfterAnOutage(t *testing.T) {
 		assert.Empty(t, afterOutage(true))
 	})
 }
+
+func TestAStartPeriodDoesNotBeginAgainWithTheAgent(t *testing.T) {
+	outageBubble(t, func(o *outage) {
+		patient := func(a *api.Assignment) {
+			a.Spec.Health = &api.HealthCheck{
+				Type: api.HealthTCP, Interval: durationpb.New(time.Second), StartPeriod: durationpb.New(time.Hour),
+			}
+			a.Spec.Roles = []*api.Role{{Name: "primary", Check: a.Spec.Health}}
+		}
+		o.assign(true, as("a", patient))
+		o.settle(time.Minute)
+		assert.True(t, o.known["a"].Ready)
+		assert.NotEmpty(t, o.known["a"].Roles)
+		o.refuses.Store(true)
+		o.restart()
+		o.assign(true, as("a", patient, o.asReported))
+		o.settle(10 * time.Second)
+		assert.False(t, o.known["a"].Ready)
+		assert.Empty(t, o.known["a"].Roles)
+	})
+}

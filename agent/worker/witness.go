@@ -46,7 +46,7 @@ func (a *actor) newWitness(ctx context.Context) *witness {
 		if check.GetType() != api.HealthHTTP && check.GetType() != api.HealthTCP || status.Address == "" {
 			continue
 		}
-		probed = true
+		check, probed = afterPass(check, i == 0 && status.Ready), true
 		w.checks.Go(func() {
 			a.check(ctx, sinceStart(check, status.StartedAt.AsTime()), status.Address, nil, func(h Health) {
 				w.mu.Lock()
