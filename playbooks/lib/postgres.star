@@ -162,7 +162,7 @@ def _three(name, common, server, settings, publish, folder, secret_name):
     private = network(name + "-etcd", internal = True)
 
     # A standby can't be promoted while it looks up its former primary, so that must not take long.
-    env = {"ORCH_PG_SERVICE": name, "ORCH_PG_SLOT": task.slot, "RES_OPTIONS": "timeout:1"}
+    env = {"ORCH_PG_SERVICE": name, "ORCH_PG_SLOT": task.slot, "ORCH_PG_STACK": task.stack, "RES_OPTIONS": "timeout:1"}
     trio = dict(replicas = 3, max_per_node = 1, update = rollout(min_available = 2, monitor = "5s"))
     etcd = service(
         name + "-etcd",

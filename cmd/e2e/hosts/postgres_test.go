@@ -151,6 +151,13 @@ func TestPostgresRecipes(t *testing.T) {
 	sum(7)
 	healed()
 
+	p.refuses("is the primary", "exec", "shop/db.2", "sh", "/opt/orch/choose.sh")
+	for _, want := range []int{3, 7} { // the restored data, and back
+		p.orch("exec", "shop/db.2", "sh", "/opt/orch/choose.sh", "previous")
+		sum(want)
+		healed()
+	}
+
 	old := p.databaseURL("shop")
 	p.follow("Passwords")
 	sum(7)

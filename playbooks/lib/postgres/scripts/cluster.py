@@ -23,6 +23,11 @@ def member_host(slot):
     return f"{slot}.{SERVICE}"
 
 
+def slot_id(slot, suffix=""):
+    """Returns what operators call a member, or with the suffix "-etcd" a member of etcd."""
+    return f"{os.environ.get('ORCH_PG_STACK', 'STACK')}/{SERVICE}{suffix}.{slot}"
+
+
 def etcd_host(slot):
     return f"{slot}.{SERVICE}-etcd"
 

@@ -14,12 +14,12 @@ A member's state has these keys:
 
 RUN, CREATE, FOUND, FOLLOW, RETURN, WAIT = "run", "create", "found", "follow", "return", "wait"
 
-_CHOOSE = ("Restore a backup with `orch volume restore`, or choose the member whose data the others will copy: "
-           "`orch exec STACK/SERVICE.SLOT sh /opt/orch/choose.sh`.")
+# orch shows 200 characters of a reason.
+_CHOOSE = "may lack commits. To use its data anyway, run `orch exec {slot} sh /opt/orch/choose.sh`."
 
 
 def decide(slot, own, record, peers, is_known):
-    """Returns what a member does next, and why.
+    """Returns what a member does next, and why. In that text, {slot} stands for the member's id.
 
     record is None if etcd has none. Only then are peers needed: the states of the other two, with None for one that
     doesn't respond. is_known says whether etcd has Patroni's keys for the member's own generation.
@@ -35,7 +35,7 @@ def decide(slot, own, record, peers, is_known):
     # The origin had the current generation, so its volume was exchanged, as by `orch volume undelete`.
     if is_known:
         return RETURN, "This volume has earlier data again, so all members return to theirs."
-    return WAIT, "This volume has earlier data again, but it is unknown whether that has all commits. " + _CHOOSE
+    return WAIT, "This member has earlier data again, but " + _CHOOSE
 
 
 def _without_record(slot, own, peers):
@@ -53,7 +53,10 @@ def _without_record(slot, own, peers):
     newest = max((m["timeline"] for m in holders), default=0)
     last = [m for m in holders if m["led"] == newest]
     if len(holders) < 2 or len({m["generation"] for m in holders}) > 1 or len(last) != 1:
-        return WAIT, "etcd has lost its data, and it is unknown which member has all commits. " + _CHOOSE
+        if own["has_data"]:
+            return WAIT, "etcd has lost its data, and this member " + _CHOOSE
+        return WAIT, ("etcd has lost its data, and this member has none. `orch ps` shows how to use another one's. If "
+                      "none has any, restore a backup with `orch volume restore`.")
     if last[0] is own:
         return FOUND, "etcd has lost its data. This member was the last primary, so the others will copy it."
     return WAIT, "etcd has lost its data. Waiting for the last primary."

@@ -12,7 +12,7 @@ import threading
 import generation
 import server
 import volume
-from cluster import MEMBER_PORT, PEERS, SLOT, SLOTS, Etcd, Unavailable, is_etcd_empty, member_state, say, serve
+from cluster import MEMBER_PORT, PEERS, SLOT, SLOTS, Etcd, Unavailable, is_etcd_empty, member_state, say, serve, slot_id
 from watch import Watch, call_patroni
 
 RECORD = "/orch/generation"
@@ -62,6 +62,9 @@ class Member:
         self.stop()
 
     def step(self):
+        if volume.read("chosen"):
+            self.stop()
+            volume.return_to_chosen()
         text, own = self.etcd.get(RECORD), volume.state()
         record = text and json.loads(text)
         if self.patroni:
@@ -72,13 +75,12 @@ class Member:
         peers = [] if record else [member_state(slot) for slot in PEERS]
         is_known = bool(self.etcd.get(f"/service/{own['generation']}/sync"))
         action, why = generation.decide(SLOT, own, record, peers, is_known)
-        self.waiting = why or self.waiting
+        self.waiting = why.format(slot=slot_id(SLOT)) or self.waiting
         say(self.waiting)
         if action == generation.CREATE:
             server.create()
         elif action == generation.FOUND:
-            with contextlib.suppress(FileNotFoundError):
-                os.remove(volume.ROOT + "/generation")
+            volume.forget_generation()
             server.adopt()
             if self.publish(text, new := secrets.token_hex(6)):
                 volume.write("generation", new)

@@ -4,4 +4,5 @@ set -e
 [ -d "$ORCH_PG_ETCD_DATA" ] || { echo 'This task has no data of etcd.' >&2; exit 1; }
 rm -rf "$ORCH_PG_ETCD_DATA.previous"
 mv "$ORCH_PG_ETCD_DATA" "$ORCH_PG_ETCD_DATA.previous"
+echo 'This member of etcd restarts without its data.'
 kill 1

@@ -8,7 +8,7 @@ import sys
 import time
 
 from cluster import (ETCD_EMPTY_PORT, ETCD_PEER_PORT, ETCD_PORT, PEERS, SLOT, SLOTS, Etcd, Unavailable, ask, etcd_host,
-                     is_etcd_empty, member_state, say, serve)
+                     is_etcd_empty, member_state, say, serve, slot_id)
 
 DATA = os.environ["ORCH_PG_ETCD_DATA"]
 
@@ -36,8 +36,11 @@ def join():
         else:
             Etcd(PEERS).call("cluster/member/add", {"peerURLs": [url(SLOT, ETCD_PEER_PORT)]})
     except Unavailable:
-        say("This member of etcd has no data, and can only join while both others run. If two have lost their "
-            "data, empty the third one too: `orch exec STACK/SERVICE.SLOT sh /opt/orch/reset-etcd.sh`.")
+        if len(holders := [slot for slot in PEERS if not is_etcd_empty(slot)]) == 1:
+            say("Two members of etcd have lost their data, so empty the third one too: "
+                f"`orch exec {slot_id(holders[0], '-etcd')} sh /opt/orch/reset-etcd.sh`.")
+        else:
+            say("This member of etcd has no data, and can only join while both others run.")
     return None
 
 

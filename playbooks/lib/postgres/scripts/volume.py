@@ -5,8 +5,10 @@
   generation    the id of the data; see generation.py
   led-ID        the newest timeline of that generation on which this member was the primary
   previous/ID/  the data of an earlier generation
+  chosen        the id of the earlier generation that an operator wants back
 """
 
+import contextlib
 import glob
 import os
 import shutil
@@ -84,6 +86,30 @@ def set_aside(name):
 def follow(generation):
     set_aside(read("generation") if has_data() else "incomplete")
     write("generation", generation)
+
+
+def remove(name):
+    with contextlib.suppress(FileNotFoundError):
+        os.remove(f"{ROOT}/{name}")
+
+
+def forget_generation():
+    """Makes the data count as new, so that the other members will copy it."""
+    remove("generation")
+
+
+def last_set_aside():
+    """Returns the id of the generation whose data was set aside last, or None."""
+    names = [path.split("/")[0] for path in glob.glob("*/global/pg_control", root_dir=PREVIOUS)]
+    return max(set(names) - {"incomplete"}, key=lambda name: os.stat(f"{PREVIOUS}/{name}").st_mtime, default=None)
+
+
+def return_to_chosen():
+    if os.path.exists(earlier := f"{PREVIOUS}/{read('chosen')}"):
+        set_aside(has_data() and read("generation") or "incomplete")
+        move(earlier, DATA)
+    forget_generation()
+    remove("chosen")
 
 
 def prepare():
