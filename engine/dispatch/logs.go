@@ -148,8 +148,14 @@ func (d *Dispatcher) Logs(
 
 // name returns a node's name, or its id if the node is unknown.
 func (d *Dispatcher) name(node string) string {
-	if n := d.Store.View().Node(node); n != nil {
+	v := d.Store.View()
+	if n := v.Node(node); n != nil {
 		return n.Name
+	}
+	for _, gone := range v.Cluster().GetRemoved() {
+		if gone.Id == node && gone.Name != "" {
+			return gone.Name + " (removed)"
+		}
 	}
 	return node
 }

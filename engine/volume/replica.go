@@ -45,9 +45,10 @@ func checkReplaceable(v state.View, row *api.Volume, now time.Time) error {
 func wayToAPeer(v state.View, row *api.Volume) string {
 	switch stack := row.Stack(); {
 	case v.CanRefill(row) && v.Stack(stack).Stopped:
-		return "run `orch stack start " + stack + "`, and try again once another replica is ready"
+		return "run `orch stack start " + stack + "`, which will keep waiting for this one, and try again once " +
+			"another is ready"
 	case v.CanRefill(row):
-		return "try again once `orch ps " + stack + "` shows one"
+		return "try again once `orch ps " + stack + "` shows one, unless too few are left for that"
 	case v.HasBackup(row.Id):
 		return "bring another replica back first, or restore the backup with `orch volume recover " + row.Id + "`"
 	}

@@ -120,7 +120,8 @@ func findTrashed(v state.View, r *api.VolumeRequest, fits func(*api.Volume) bool
 	for _, c := range trashed {
 		if nodes[c.NodeId] || !c.Trash.At.AsTime().Equal(trashed[0].Trash.At.AsTime()) ||
 			c != trashed[0] && sharesSlot(c, trashed[0]) {
-			return nil, ambiguous(trashed)
+			return nil, refuse(state.Invalid, "%v; `orch volume ls --trash` shows why each is there",
+				ambiguous(trashed))
 		}
 		nodes[c.NodeId] = true
 	}

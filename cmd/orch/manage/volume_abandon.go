@@ -29,7 +29,8 @@ func volumeAbandon() *cobra.Command {
 		Use: "abandon STACK/VOLUME", Short: "Give up lost data, so that tasks start on an empty volume",
 		Long: `A task waits while its data is missing, or on a node that is down or removed. If
 the data is lost for good, abandon it: the task then starts on a new, empty
-volume. If you have a backup, ` + "`orch volume import`" + ` restores it instead.
+volume. To restore a backup instead, run ` + "`orch volume recover`" + `, or for an
+exported file, ` + "`orch volume import`" + `.
 
 With --replicas and --node instead of a volume, it abandons all lost volumes of
 that node that are declared with replica = True. Their services fill them again.

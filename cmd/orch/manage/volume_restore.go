@@ -133,7 +133,8 @@ func (o *restoreOptions) run(cmd *cobra.Command, client clients.Cluster, args []
 	}
 	if row := restore.Move.Volumes[0].Row; isText && !o.recovers && row.Exists && !row.Missing &&
 		!row.Operation.Committed() {
-		fmt.Fprintf(out, "The old data is in the trash: `orch volume undelete %s` brings it back.\n", row.Id)
+		fmt.Fprintf(out, "The old data is in the trash: `orch volume undelete %s --node %s --generation %d` brings "+
+			"it back.\n", row.Id, row.NodeName, row.Generation)
 	}
 	return render.AwaitRestoredTasks(cmd.Context(), client, restore)
 }

@@ -11,7 +11,8 @@ import (
 // Why a move or a drain doesn't stop a task yet.
 var (
 	MoveAwaitsPeers = with3[string, string, *api.Phrase]("move_awaits_peers",
-		"%[3]s; to stop the task anyway, run `orch volume move %[1]s %[2]s --force`")
+		"%[3]s; if another replica needs node %[2]s, run `orch volume move %[1]s --cancel`; to stop the task anyway, "+
+			"run `orch volume move %[1]s %[2]s --force`")
 	StopsAfterClient = with1[string]("stops_after_client", "it stops after %s, which depends on it")
 
 	keepsReady = with2[string, int]("keeps_ready", "service %s can't spare a replica, as min_available is %s")
