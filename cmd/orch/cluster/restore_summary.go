@@ -80,7 +80,7 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 		case v.Problem == "" && (!v.Row.Exists || v.Unpinned || isNew):
 			continue // it had no data, or is younger than the restore
 		case v.Problem == "":
-		case r.hasSurvivor(v):
+		case r.isLost(v) && r.hasSurvivor(v):
 			result.Problem = "other replicas have newer data than a backup, so it waits for your choice: " + v.Advice
 		case r.isUnsavedReplica(v):
 			result.Problem = "it is a replica, and only starts empty once the backups of its service are restored"
