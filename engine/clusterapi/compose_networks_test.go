@@ -122,17 +122,13 @@ func TestANetworkThatWasSharedBeforeNeedsNoNewGrant(t *testing.T) {
 	assert.Empty(t, state.NamedSince(d.View().Service("s1/web")), "its name stays within its stack")
 }
 
-func TestTheSparePortOfDNSNeedsAGrantUnlessAStackHasIt(t *testing.T) {
+// 0.1.0 didn't reserve it, and agents never redirect queries to a service.
+func TestTheSparePortOfDNSNeedsNoGrant(t *testing.T) {
 	d := newConfinedDesk(t)
 	d.allow(&api.Allowance{})
-	publishing := func(image string) *api.StackSpec {
-		svc := container("web")
-		svc.Task.Image, svc.Ports = image, []*api.PortSpec{{Target: 53, Publish: api.SpareDNSPort}}
-		return stackOf("s1", svc)
-	}
-	assert.ErrorContains(t, d.deploy(publishing("web:1")), "port:20053")
-	d.must(publishing("web:1"))
-	assert.NoError(t, d.deploy(publishing("web:2")))
+	svc := container("web")
+	svc.Ports = []*api.PortSpec{{Target: 53, Publish: api.SpareDNSPort}}
+	assert.NoError(t, d.deploy(stackOf("s1", svc)))
 }
 
 func TestARollbackFindsTheNetworkThatHasReplacedDockers(t *testing.T) {

@@ -78,9 +78,6 @@ func Matches(patterns []string, stack string) bool {
 func Reaches(v state.View, s *api.StackSpec) []*api.Reach {
 	routes := v.RouteSettings()
 	reserved := []uint32{routes.GetHttpPort(), routes.GetHttpsPort()}
-	if !publishes(v.ReleaseInForce(s.Name).GetSpec(), api.SpareDNSPort) { // 0.1.0 didn't reserve it
-		reserved = append(reserved, api.SpareDNSPort)
-	}
 	for _, n := range v.Nodes() {
 		text := n.EngineAddress[strings.LastIndex(n.EngineAddress, ":")+1:]
 		if port, err := strconv.ParseUint(text, 10, 16); err == nil { // the relay and the mesh have the next two
@@ -90,13 +87,6 @@ func Reaches(v state.View, s *api.StackSpec) []*api.Reach {
 	return slices.DeleteFunc(confine.Reaches(s, reserved...), func(r *api.Reach) bool {
 		host, isRegistry := strings.CutPrefix(r.Grant, confine.Registry)
 		return isRegistry && hasLogin(v, s.Name, host)
-	})
-}
-
-// publishes reports whether a stack, which may be nil, publishes a port.
-func publishes(s *api.StackSpec, port uint32) bool {
-	return slices.ContainsFunc(s.GetServices(), func(svc *api.ServiceSpec) bool {
-		return slices.ContainsFunc(svc.Ports, func(p *api.PortSpec) bool { return p.Publish == port })
 	})
 }
 
