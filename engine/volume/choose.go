@@ -308,9 +308,11 @@ func rivalsOf(v state.View, row *api.Volume) ([]*api.Volume, error) {
 	}
 	// To adopt one of the cluster's own copies is to decide against those that no service uses.
 	if !row.InTrash() && !row.Unowned {
-		isIdle := func(c *api.Volume) bool { return len(c.Slots) > 0 && !c.Outdated && len(v.VolumeUsers(c)) == 0 }
-		// Services that are to share the volume wait for this choice, even if a global one already runs on the copy.
+		// Other services wait for this choice, even if a global one already runs on the copy.
 		isReplica := func(slot string) bool { return !isGlobal(v, slot) }
+		isIdle := func(c *api.Volume) bool {
+			return len(c.Slots) > 0 && !c.Outdated && !slices.ContainsFunc(v.VolumeUsers(c), isReplica)
+		}
 		awaited := inherited || isShared(v, row) && !slices.ContainsFunc(v.VolumeUsers(row), isReplica)
 		rivals = append(rivals, filter(others, func(c *api.Volume) bool {
 			return (!c.Unowned || awaited) && (!isClaimed(c) || isIdle(row) && isIdle(c))
