@@ -72,7 +72,8 @@ func twoOfASlot(v state.View) error {
 			if state.Live(x) && !x.Hold && !x.Unreachable &&
 				x.StopReasonPhrase.GetCode() != phrase.RunsOn("").Code {
 				n[x.SlotId]++
-				if x.Run > 0 {
+				// A successor without a node stays for one more entry if its run ends just as the other's node returns.
+				if x.Run > 0 && (x.NodeId != "" || state.ActiveRun(svc).GetNumber() == x.Run) {
 					jobs[x.SlotId]++
 				}
 			}

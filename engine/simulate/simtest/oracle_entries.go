@@ -141,13 +141,21 @@ func (o *Oracle) GiveUp(host, name string) {
 func (o *Oracle) choose(row *api.Volume) {
 	id, host, name := row.Id, row.NodeName, NameOnDisk(row)
 	o.GiveUp(host, name)
+	isChosenFor := func(slot string) bool {
+		return slices.Contains(row.Slots, slot) && (!isOfNode(slot) || strings.HasSuffix(slot, "."+host))
+	}
+	for _, d := range o.sets { // also if a fault has destroyed the chosen copy
+		if d.id == id {
+			d.slots = slices.DeleteFunc(d.slots, isChosenFor)
+		}
+	}
 	for _, c := range o.world.Copies() {
 		if c.Host == host && c.Name == name {
 			*o.history(c) = history{used: len(c.Writes) > 0, spareFrom: o.world.Now}
 			d := &dataset{id: id, copy: c, writes: c.Writes, known: true, optional: IsTemporary(id)}
 			o.sets = append(o.sets, d)
 			for _, slot := range row.Slots {
-				if !isOfNode(slot) || strings.HasSuffix(slot, "."+host) {
+				if isChosenFor(slot) {
 					o.assign(slot, d)
 				}
 			}

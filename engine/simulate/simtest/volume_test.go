@@ -201,9 +201,15 @@ func (c *chance) followAdvice(idle map[string]string) bool {
 
 var choice = regexp.MustCompile("choose one: .*`--node (\\S+) --generation (\\d+)`")
 
-// actOnOne gives a command, and repeats it with the last choice if it is refused as ambiguous.
+var rival = regexp.MustCompile("could replace several .*`--node (\\S+?)(?: --generation \\d+)?`; abandon those")
+
+// actOnOne gives a command, and repeats it with the last choice if it is refused as ambiguous. If the refusal says to
+// abandon copies first, it abandons the last of them.
 func (c *chance) actOnOne(action simulate.VolumeAction, r *api.VolumeRequest) error {
 	err := c.Act(action, r)
+	if node := rival.FindStringSubmatch(fmt.Sprint(err)); node != nil {
+		return c.actOnOne(volumeActions["abandon"], &api.VolumeRequest{Volume: r.Volume, Node: node[1]})
+	}
 	flags := choice.FindStringSubmatch(fmt.Sprint(err))
 	if flags == nil {
 		return err
