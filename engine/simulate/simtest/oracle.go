@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -183,13 +184,15 @@ func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 	o.assign(t.SlotId, found)
 }
 
-// strangers returns the placed tasks of services that no longer mount a volume.
+// strangers returns the placed tasks of services that no longer mount a volume, or that the newest release drops.
 func (o *Oracle) strangers(id string) (tasks []string) {
 	v := o.world.State.View()
 	for _, t := range v.Tasks() {
-		stack, _ := spec.SplitServiceID(t.ServiceId)
+		stack, name := spec.SplitServiceID(t.ServiceId)
+		isDropped := spec.Find(v.Release(stack, v.Stack(stack).GetRelease()).GetSpec().GetServices(), name) == nil
 		mounts := func(m *api.Mount) bool { return api.VolumeID(stack, state.NamesOf(v, t).Fill(m.Source)) == id }
-		if t.NodeId != "" && !slices.ContainsFunc(v.Service(t.ServiceId).GetSpec().GetTask().GetMounts(), mounts) {
+		if t.NodeId != "" &&
+			(isDropped || !slices.ContainsFunc(v.Service(t.ServiceId).GetSpec().GetTask().GetMounts(), mounts)) {
 			tasks = append(tasks, t.Id)
 		}
 	}
@@ -222,6 +225,15 @@ func (o *Oracle) Reshaping() {
 	seen := map[string]bool{}
 	for _, d := range o.sets {
 		o.unplanned, seen[d.id] = o.unplanned || seen[d.id], true
+	}
+	v, nodes := o.world.State.View(), map[string]string{} // by volume: tasks may be about to create copies
+	for _, t := range v.Tasks() {
+		if t.NodeId == "" || !state.Live(t) || isOfNode(t.SlotId) {
+			continue
+		}
+		for _, d := range v.TaskData(t) {
+			o.unplanned, nodes[d.Name] = o.unplanned || cmp.Or(nodes[d.Name], t.NodeId) != t.NodeId, t.NodeId
+		}
 	}
 }
 
