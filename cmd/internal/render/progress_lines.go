@@ -40,7 +40,8 @@ type serviceLines struct {
 // next returns the lines to print for a status.
 func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string) {
 	if line := rollbackText(s); line != "" && p.rollback != line {
-		if p.rollback = line; p.crashed { // the failure was printed
+		service, cause, _ := strings.Cut(ResultText(s.Reason), ": ")
+		if p.rollback = line; p.crashed || p.services[service].hasJustSaid(cause) { // the failure was printed
 			line = fmt.Sprintf("Rolling back release %d.", s.Release)
 		}
 		lines = append(lines, line)
@@ -59,7 +60,11 @@ func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string)
 		}
 		if failure := "failure: " + withoutDigits(svc.LastFailure); svc.LastFailure != "" && !l.seen[failure] {
 			l.crashed, l.seen[failure] = true, true
-			l.line = fmt.Sprintf("%s: restarting: %s (repeats are not shown)", svc.Name, term.Line(svc.LastFailure))
+			line := svc.Name + ": restarting"
+			if !l.hasJustSaid(term.Line(svc.LastFailure)) { // a rollout reports a failure before the slot restarts
+				line = withReason(line, svc.LastFailure)
+			}
+			l.line = line + " (repeats are not shown)"
 			lines = append(lines, l.line)
 		}
 		if line := l.next(s, svc, final, p.crashed, now); line != "" {
@@ -94,14 +99,21 @@ func (l *serviceLines) next(s *api.StackStatus, svc *api.ServiceStatus, final, o
 		return "" // the release is likely to turn around, and the line about that comes first
 	case once && l.seen[l.gist], state == l.state && now.Sub(l.at) < reasonInterval:
 		return ""
-	case l.crashed && (isAttempt || l.seen[state]):
-		if now.Sub(l.since) < lastingReason || svc.LastFailure != "" && strings.Contains(why, svc.LastFailure) {
+	case svc.LastFailure != "" && strings.Contains(why, svc.LastFailure): // it was printed with the restart
+		if line = state; isAttempt || l.seen[state] {
 			return ""
 		}
+	case l.crashed && (isAttempt || l.seen[state]) && now.Sub(l.since) < lastingReason:
+		return ""
 	}
 	l.state, l.line, l.at = state, line, now
 	l.seen[state], l.seen[l.gist] = true, true
 	return line
+}
+
+// hasJustSaid reports whether the last line about a service has a text. l may be nil.
+func (l *serviceLines) hasJustSaid(text string) bool {
+	return l != nil && text != "" && strings.Contains(l.line, text)
 }
 
 // withoutDigits returns a text without what differs between attempts: their numbers, and times.

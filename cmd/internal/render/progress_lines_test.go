@@ -2,6 +2,7 @@ package render
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,4 +70,35 @@ func TestNewsAfterACrash(t *testing.T) {
 		"web: restarting: no disk (repeats are not shown)",
 		"web: running 1/1",
 	}, p.lines)
+}
+
+// The rollout, the restart and the rollback each report a failed task. A client may see any of these statuses.
+func TestAFailedUpdatePrintsItsCauseOnce(t *testing.T) {
+	const cause = "no config; exited with code 3"
+	const failure = "web.1 failed: " + cause + "; more: orch logs s/web.1#2"
+	const waits = "waiting for web.1 to become healthy"
+	statuses := []*api.StackStatus{
+		{Services: []*api.ServiceStatus{web("updating", "starting the rollout", "")}},
+		{Services: []*api.ServiceStatus{web("updating", waits+": "+failure, "")}},
+		{Services: []*api.ServiceStatus{web("updating", waits+": "+failure, cause)}},
+		{
+			Phase: api.PhaseRollback, Reason: "web: " + failure,
+			Services: []*api.ServiceStatus{web("rolling back", "restoring the previous version", "")},
+		},
+	}
+	for _, pause := range []time.Duration{0, time.Minute} {
+		for seen := 2; seen < 1<<len(statuses); seen++ { // a bit for each status
+			p := &transcript{}
+			for i, s := range statuses {
+				if seen&(1<<i) != 0 {
+					p.lines, p.now = append(p.lines, p.next(s, p.now)...), p.now.Add(pause)
+				}
+			}
+			text := strings.Join(p.lines, "\n")
+			if seen == 0b11 && pause == 0 {
+				continue // the second line is held back until the next status
+			}
+			require.Equal(t, 1, strings.Count(text, cause), "statuses %04b, %s apart:\n%s", seen, pause, text)
+		}
+	}
 }
