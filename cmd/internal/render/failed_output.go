@@ -11,6 +11,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/state"
 )
 
 const (
@@ -46,11 +47,13 @@ func PrintLastOutput(ctx context.Context, out io.Writer, cluster clients.Cluster
 	}
 }
 
-// failedAttempts returns the newest started task of each slot, if it failed or isn't ready.
+// failedAttempts returns the newest started task of each slot, if it failed or isn't ready. In a crash loop, that task
+// may not have written anything yet, so the one before it counts.
 func failedAttempts(tasks []*api.Task) []*api.Task {
 	newest := map[string]*api.Task{}
 	for _, t := range tasks {
-		if n := newest[t.SlotId]; t.Status.GetStartedAt() != nil && t.Attempt >= n.GetAttempt() {
+		isRetrying := t.Failures > 1 && state.Live(t) && !t.Status.GetReady()
+		if n := newest[t.SlotId]; t.Status.GetStartedAt() != nil && !isRetrying && t.Attempt >= n.GetAttempt() {
 			newest[t.SlotId] = t
 		}
 	}
