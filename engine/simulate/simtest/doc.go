@@ -179,9 +179,9 @@
 //	    volume_dropped_before_a_start volume_of_a_former_global_task
 //	    volume_adopt_beside_a_global_service
 //	    volume_scaled_down_to_a_new_slot
-//	    volume_replaced_after_its_adoption
+//	    volume_replaced_after_its_adoption volume_abandoned_during_a_rename
 //	a host that joins again is recognised by its data:
-//	    volume_returns_under_a_new_id volume_returns_with_other_replicas
+//	    volume_returns_under_a_new_id volume_returns_with_other_replicas volume_moved_off_a_host_that_returns
 //	nothing is overwritten or deleted at once:
 //	    volume_trash volume_import volume_undelete_one_replica
 //	    volume_trashed_before_it_exists

@@ -120,9 +120,10 @@ func (l *Ledger) find(h *Home, version string, surge bool) {
 	if h.Node != "" {
 		h.Wait = l.claimShared(h)
 	} else if h.Group != nil {
-		if l.follow(h, grouping, version); h.Node == "" {
-			h.Wait = l.awaitKeepers(h)
-		}
+		l.follow(h, grouping, version)
+	}
+	if h.Node == "" {
+		h.Wait = l.awaitKeepers(h)
 	}
 	for _, n := range h.needs {
 		if h.Node == "" && len(n.loose) > 0 {
@@ -132,16 +133,28 @@ func (l *Ledger) find(h *Home, version string, surge bool) {
 	}
 }
 
-// awaitKeepers returns a wait if the release in progress drops a task's service, but keeps data that the task shares
-// and that doesn't exist yet. The services that keep it have left the group, and might create it on another node.
+// awaitKeepers returns a wait if the release in progress drops a task's service, but keeps data of the task or its
+// group that doesn't exist yet. The services that keep it are in no group with the task, and might create it elsewhere.
 func (l *Ledger) awaitKeepers(h *Home) *api.Phrase {
 	r := l.view.Release(h.svc.Stack, l.view.Stack(h.svc.Stack).GetRelease())
 	if r == nil || r.Outcome != "" || r.Phase != api.PhaseForward {
 		return nil
 	}
 	newest := l.groupsOf(r.Stack, r.Number)
-	for _, name := range h.Group.Shared {
-		if newest.services[h.svc.Name] == nil && len(newest.mounters[name]) > 0 {
+	if newest.services[h.svc.Name] != nil {
+		return nil
+	}
+	var names []string
+	if h.Group != nil {
+		names = slices.Clone(h.Group.Shared)
+	}
+	for _, n := range h.needs {
+		if len(l.Rows(h.svc.Stack, n.Data)) == 0 {
+			names = append(names, n.Name)
+		}
+	}
+	for _, name := range names {
+		if len(newest.mounters[name]) > 0 {
 			return phrase.AwaitsKeepers(name)
 		}
 	}

@@ -112,11 +112,20 @@ func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, node s
 		return c.generation
 	}
 	for _, row := range c.live {
-		if row.Exists && confusable(row) || row.Busy() && row.Operation.Target == node {
+		if row.Exists && confusable(row) || row.Busy() && row.Operation.Target == node || l.hasLeftHost(row, n) {
 			return c.generation
 		}
 	}
 	return 0
+}
+
+// hasLeftHost reports whether a row's data came from a removed node with the name of this one. That host may still have
+// the outdated copy, whose row is forgotten after its time in the trash.
+func (l *Ledger) hasLeftHost(row *api.Volume, n *api.Node) bool {
+	return state.AgentSet(n) >= state.RecordsVolumes &&
+		slices.ContainsFunc(l.view.Cluster().GetRemoved(), func(gone *api.RemovedNode) bool {
+			return gone.Id == row.Operation.GetSource() && gone.Id != row.NodeId && gone.Name == n.GetName()
+		})
 }
 
 // succeed takes the slots off a row whose place a task's slot has taken, as after a service was renamed.
