@@ -214,7 +214,8 @@ func (e *edit) replace(rival, chosen *api.Volume, by string) {
 		row.Slots, row.OnRemove = append(row.Slots, taken...), rival.OnRemove
 	}
 	isDeclared := func(id string) bool { return state.Declared(e.view.Slot(id)) }
-	if slices.ContainsFunc(staying, isDeclared) && !isInDoubt(e.view, rival) {
+	isSound := !rival.Missing && !rival.Outdated && !rival.Unowned // a global service waits for a node that is down
+	if slices.ContainsFunc(staying, isDeclared) && isSound {
 		kept := e.row(rival)
 		kept.Slots = staying
 		kept.PerNode = !slices.ContainsFunc(staying, func(id string) bool { return !isGlobal(e.view, id) })
