@@ -75,6 +75,19 @@ func HoldsVolumes(v state.View, node string) error {
 	return holds(n, all, strings.Join(append(ways, "or give it up with --abandon-volumes"), "; "))
 }
 
+// holdsLastReplica returns an error if a node has a replica in use that no peer could fill again.
+func holdsLastReplica(v state.View, node string) error {
+	for _, row := range v.VolumesAt(node) {
+		isUsed := row.NodeId == node && !row.InTrash() && len(v.VolumeUsers(row)) > 0
+		if isUsed && v.IsReplica(row) && !v.HasReadyPeer(row) {
+			return fmt.Errorf("cannot abandon volume %q: its service has no ready replica to fill it from; try again "+
+				"once `orch ps %s` shows one, or start it empty anyway with `orch node rm %s --abandon-volumes "+
+				"--force`", row.Id, row.Stack(), row.NodeName)
+		}
+	}
+	return nil
+}
+
 func holds(n *api.Node, volumes []string, advice string) error {
 	if len(volumes) == 0 {
 		return nil
