@@ -30,6 +30,7 @@ _RESERVED_FOR_THREE = [
     "primary_conninfo",
     "primary_slot_name",
     "synchronous_standby_names",
+    "update_process_title",
     "wal_log_hints",
 ]
 

@@ -92,37 +92,76 @@ func (p postgresHosts) awaitCommits() {
 	p.Eventually("rows are committed", func() bool { return len(p.acknowledged()) > before+3 })
 }
 
-// The primary's host crashes while a client without timeouts commits.
+// primaryHost returns the slot of the primary and its host, which becomes the last of Hosts.
+func (p *postgresHosts) primaryHost() (slot string, host *testhosts.Host) {
+	p.Helper()
+	slot = p.orch("exec", p.db, "--role", "primary", "printenv", "ORCH_PG_SLOT")
+	for _, name := range p.Containers("shop-db."+slot, p.Hosts...) {
+		host = p.Hosts[slices.IndexFunc(p.Hosts, func(h *testhosts.Host) bool { return h.Name == name })]
+	}
+	require.NotNil(p.T, host)
+	p.Hosts = append(p.But(host), host)
+	return slot, host
+}
+
+// bulkLoad never commits, and keeps the standbys 20 MB behind.
+const bulkLoad = `DO $$ BEGIN LOOP
+	PERFORM pg_logical_emit_message(true, 'bulk', repeat('x', 1000000))
+		WHERE (SELECT min(pg_current_wal_insert_lsn() - flush_lsn) FROM pg_stat_replication) < 2e7;
+	PERFORM pg_sleep(0.1), pg_stat_clear_snapshot();
+END LOOP; END $$`
+
+// outrunStandbys has the primary write faster than its host can send, and waits until Patroni knows that.
+func (p postgresHosts) outrunStandbys(primary *testhosts.Host) {
+	p.Helper()
+	throttle := strings.Fields("qdisc add dev eth0 root tbf rate 20mbit burst 64k latency 20ms")
+	e2e.Must(p.T, e2e.On(p.T, primary, "tc", throttle...).Run())
+	load := p.CommandFor(p.Context(), p.Hosts[0], "exec", p.db, "--role", "primary", "psql", "-c", bulkLoad)
+	e2e.Must(p.T, load.Start())
+	p.Cleanup(func() { _ = load.Wait() }) // it fails with the primary
+	p.prints(`(?s)"Lag in MB": \d\d.*"Lag in MB": \d\d`, "exec", p.db, "--role", "primary",
+		"patronictl", "list", "--format", "json")
+}
+
+// The primary's host crashes during a bulk load, while a client without timeouts commits. Then the next primary's host
+// crashes, and returns when the WAL that it needs is gone.
 func TestPostgresFailover(t *testing.T) {
 	p := newPostgresHosts(t, testhosts.Options{Docker: true})
 	path := filepath.Join(p.Dir, "shop.star")
 	e2e.Must(t, os.WriteFile(path, []byte(`load("@orch//postgres.star", "postgres")
-db = postgres("db", version = 17, instances = 3, user = "Shop owner", database = "shop/ü")
+db = postgres("db", version = 17, instances = 3, user = "Shop owner", database = "shop/ü",
+    settings = {"max_slot_wal_keep_size": "256MB"})
 web = service("web", `+writer+`, mode = "global", env = {"DATABASE_URL": db.url}, depends_on = [db.ready])
 stack("shop", services = db.services + [web])
 `), 0o600))
 	p.orch("deploy", path)
 	p.awaitCommits()
+	onPrimary := func(args ...string) []string { return append([]string{"exec", p.db, "--role", "primary"}, args...) }
 
-	id := p.orch("exec", p.db, "--role", "primary", "printenv", "ORCH_PG_SLOT")
-	var lost *testhosts.Host
-	for _, name := range p.Containers("shop-db."+id, p.Hosts...) {
-		lost = p.Hosts[slices.IndexFunc(p.Hosts, func(h *testhosts.Host) bool { return h.Name == name })]
+	for _, isLate := range []bool{false, true} {
+		id, lost := p.primaryHost()
+		before := p.acknowledged()
+		if !isLate {
+			p.outrunStandbys(lost)
+		}
+		e2e.Must(t, lost.Crash())
+		p.Doctor(p.Hosts[0]).Finds(lost.Name)
+		p.prints("^[^"+id+"]\n", onPrimary("printenv", "ORCH_PG_SLOT")...)
+		p.awaitCommits()
+		if isLate {
+			segment := []string{"-c", "INSERT INTO written DEFAULT VALUES", "-c", "SELECT pg_switch_wal()"}
+			p.orch(onPrimary(slices.Concat([]string{"psql"}, slices.Repeat(segment, 20),
+				[]string{"-c", "CHECKPOINT", "-c", "CHECKPOINT"})...)...)
+		}
+
+		e2e.Must(t, lost.Boot(t.Context()))
+		p.Start(lost)
+		p.Doctor(p.Hosts[0]).Healed()
+		ids := append(before, p.acknowledged()...)
+		require.Subset(t, strings.Fields(p.orch(onPrimary("psql", "-Atc", "SELECT id FROM written")...)), ids)
 	}
-	require.NotNil(t, lost)
-	p.Hosts = append(p.But(lost), lost)
-	before := p.acknowledged()
-	e2e.Must(t, lost.Crash())
-	p.Doctor(p.Hosts[0]).Finds(lost.Name)
-	p.prints("^[^"+id+"]\n", "exec", p.db, "--role", "primary", "printenv", "ORCH_PG_SLOT")
-	p.awaitCommits()
-
-	e2e.Must(t, lost.Boot(t.Context()))
-	p.Start(lost)
-	p.Doctor(p.Hosts[0]).Healed()
-	ids := append(before, p.acknowledged()...)
-	rows := p.orch("exec", p.db, "--role", "primary", "psql", "-Atc", "SELECT id FROM written")
-	require.Subset(t, strings.Fields(rows), ids)
+	require.Contains(t, p.orch("logs", p.db), "so it is cloned again")
+	p.prints("^reserved\nreserved\n$", onPrimary("psql", "-Atc", "SELECT wal_status FROM pg_replication_slots")...)
 }
 
 // TestPostgresRecipes does what docs/postgres.md says, and then restores the whole cluster.

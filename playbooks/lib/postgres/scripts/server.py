@@ -4,6 +4,7 @@ import contextlib
 import glob
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -47,6 +48,10 @@ def shared_config():
     return {
         "ttl": 20, "loop_wait": 1, "retry_timeout": 5,
         "synchronous_mode": True, "synchronous_mode_strict": True, "failsafe_mode": True,
+        # The synchronous standby has every commit, however much it lacks of a bulk load that hasn't committed.
+        "maximum_lag_on_failover": 1 << 60,
+        # It also takes over rather than wait for the primary's crash recovery, or for its last checkpoint.
+        "primary_start_timeout": 10, "primary_stop_timeout": 5,
         "postgresql": {"use_pg_rewind": True, "parameters": {k: v for k, v in SETTINGS.items() if k in SHARED}},
     }
 
@@ -157,9 +162,30 @@ def has_lower_limits(running):
     return any(int(control.get(key, running[name])) < running[name] for name, key in LIMITS.items())
 
 
-def kill():
-    """Kills PostgreSQL: all processes that work in the data directory."""
-    for link in glob.glob("/proc/[0-9]*/cwd"):
+def _processes():
+    """Returns the titles of PostgreSQL's processes, by their ids: all that work in the data directory."""
+    titles = {}
+    for folder in glob.glob("/proc/[0-9]*"):
         with contextlib.suppress(OSError):
-            if os.readlink(link) == volume.DATA:
-                os.kill(int(link.split("/")[2]), signal.SIGKILL)
+            if os.readlink(folder + "/cwd") == volume.DATA:
+                with open(folder + "/cmdline", errors="replace") as file:
+                    titles[int(os.path.basename(folder))] = file.read().rstrip("\0 ")
+    return titles
+
+
+def wanted_segment():
+    """Returns the WAL segment that a standby is at, or None if it streams, waits for a query or doesn't run.
+
+    Only the titles of its processes tell, because a standby accepts no connection until its data is consistent. See
+    XLogFileRead in PostgreSQL's src/backend/access/transam/xlogrecovery.c.
+    """
+    titles = "\n".join(_processes().values())
+    found = re.search(r"(?m)^postgres: .*startup (?:recovering|waiting for) ([0-9A-F]{24})$", titles)
+    return found[1] if found and "walreceiver streaming" not in titles else None
+
+
+def kill():
+    """Kills PostgreSQL."""
+    for pid in _processes():
+        with contextlib.suppress(OSError):
+            os.kill(pid, signal.SIGKILL)

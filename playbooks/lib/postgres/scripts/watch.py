@@ -48,10 +48,10 @@ class Watch:
         self._problem, self._checked_at = "PostgreSQL is starting.", time.monotonic()
         self._connection = None
         self._has_caught_up = False
-        self._chores_at = time.monotonic()
+        self._segment = None  # that a standby wanted during the last chores
         for args in ("Patroni", self._is_patroni_hung), ("PostgreSQL", self._is_postgres_hung):
             threading.Thread(target=self._watch_hangs, args=args, daemon=True).start()
-        for target in self._watch_start, self._watch_service:
+        for target in self._watch_start, self._watch_service, self._do_chores:
             threading.Thread(target=target, daemon=True).start()
 
     def problem(self):
@@ -102,9 +102,6 @@ class Watch:
                 self._problem = "PostgreSQL isn't available: " + " ".join(str(error).split())
                 self._connection, self.is_primary, self._has_caught_up = None, False, False
             self._checked_at = time.monotonic()
-            if self._connection and self._checked_at - self._chores_at > CHORE_SECONDS:
-                self._chores_at = self._checked_at
-                threading.Thread(target=self._do_chores, daemon=True).start()
 
     def _check(self):
         is_standby, exists, lag = query(self._connection, """SELECT pg_is_in_recovery(),
@@ -126,15 +123,19 @@ class Watch:
         return None
 
     def _do_chores(self):
-        try:
-            with contextlib.closing(connect()) as connection:
+        while not self.stopped.wait(CHORE_SECONDS):
+            try:
+                self._clone_if_left_behind()
                 if self._problem:
-                    self._clone_if_left_behind(connection)
-                else:
+                    continue
+                with contextlib.closing(connect()) as connection:
+                    # A slot that has outgrown its limit keeps no WAL ever again. Patroni creates a new one.
+                    query(connection, """SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
+                        WHERE slot_name ~ '^member[123]$' AND wal_status = 'lost' AND NOT active""")
                     self._restart_if_pending(connection)
-                    volume.expire()
-        except (psycopg2.Error, OSError, Unavailable) as error:
-            say(f"Cannot look after this member: {error}", "chores")
+                volume.expire()
+            except (psycopg2.Error, OSError, Unavailable) as error:
+                say(f"Cannot look after this member: {error}", "chores")
 
     def _restart_if_pending(self, connection):
         """Applies lower limits. A standby starts with its primary's, so the update itself leaves them all pending."""
@@ -152,18 +153,19 @@ class Watch:
             say("Restarting PostgreSQL to apply lower limits.", "chores")
             call_patroni("/restart", {"restart_pending": True}, timeout=60)
 
-    def _clone_if_left_behind(self, connection):
+    def _clone_if_left_behind(self):
         """Replaces the data of a standby that was away for so long that the primary no longer has the WAL for it."""
-        (position,) = query(connection, "SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) "
-                            "WHERE pg_is_in_recovery()") or (None,)
-        for slot in PEERS if position else []:
+        before, self._segment = self._segment, server.wanted_segment()
+        if not self._segment or self._segment != before:  # it may still be replaying what it has
+            return
+        for slot in PEERS:
             peer = member_state(slot) or {}
             if not (peer.get("ready") and peer["primary"] and peer["generation"] == volume.read("generation")):
                 continue
             password = server.secret("ORCH_PG_PASSWORD_FILE")
             with contextlib.closing(connect(host=member_host(slot), password=password, tcp_user_timeout=5000)) as there:
-                (is_gone,) = query(there, """SELECT min(substr(name, 9)) > substr(pg_walfile_name(%s::pg_lsn + 1), 9)
-                    FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'""", position)
+                (is_gone,) = query(there, """SELECT min(substr(name, 9)) > substr(%s, 9)
+                    FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'""", self._segment)
             if is_gone:
                 say("The primary no longer has the WAL that this standby needs, so it is cloned again.", "chores")
-                call_patroni("/reinitialize", {})
+                call_patroni("/reinitialize", {"force": True})  # Patroni may still be waiting for the start
