@@ -2,12 +2,13 @@
 
 import unittest
 
-from scripts.generation import CREATE, FOLLOW, FOUND, RETURN, RUN, WAIT, decide
+from scripts.generation import CREATE, FOLLOW, FOUND, RETURN, RUN, WAIT, decide, objection
 
 
 def member(generation=None, has_data=True, timeline=1, led=0):
     is_blank = not generation and not has_data
-    return {"generation": generation, "has_data": has_data, "is_blank": is_blank, "timeline": timeline, "led": led}
+    return {"generation": generation, "replaces": None, "has_data": has_data, "is_blank": is_blank,
+            "timeline": timeline, "led": led}
 
 
 BLANK, LOADED = member(has_data=False), member()
@@ -47,3 +48,25 @@ class Generations(unittest.TestCase):
         self.assertEqual(actions(None, former, BLANK, BLANK), [WAIT] * 3)
         self.assertEqual(actions(None, former, None, former), [WAIT, None, WAIT])
         self.assertEqual(actions(None, B, last, standby), [WAIT] * 3)
+
+    def test_no_choice_passes_over_a_member_that_has_all_commits(self):
+        sync = {"leader": "member1", "sync_standby": "member2", "quorum": 0}
+        standby = A | {"running": True, "primary": False}
+
+        def against(chosen, lock, sync, members):
+            return (objection(chosen, lock, sync, members) or [None])[0]
+
+        self.assertEqual(against(3, None, {}, {1: standby | {"primary": True}, 3: standby}), 1)
+        self.assertEqual(against(2, "member1", sync, {2: standby, 3: standby}), 1)  # it is cut off or frozen
+        self.assertEqual(against(3, None, sync, {2: standby, 3: standby}), 2)  # during a failover
+        self.assertIsNone(against(2, None, sync, {1: standby, 2: standby, 3: standby}))
+        self.assertIsNone(against(3, None, sync, {2: standby | {"has_data": False}, 3: standby}))
+        self.assertIsNone(against(3, None, sync, {3: standby}))
+        self.assertIsNone(against(3, None, {}, {2: standby, 3: standby}))
+
+    def test_a_choice_ends_once_another_member_was_chosen(self):
+        chosen = LOADED | {"replaces": "a"}
+        self.assertEqual(actions({"id": "a", "origin": 1}, A, chosen, A), [RUN, FOUND, RUN])
+        self.assertEqual(actions({"id": "b", "origin": 3}, B, chosen, B), [RUN, FOLLOW, RUN])
+        self.assertEqual(actions({"id": "b", "origin": 2}, B, chosen, B), [RUN, FOUND, RUN])  # it was interrupted
+        self.assertEqual(actions({"id": "b", "origin": 3}, B, LOADED | {"replaces": ""}, B), [RUN, FOLLOW, RUN])

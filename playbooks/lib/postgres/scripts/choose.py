@@ -3,11 +3,33 @@
 The other members set theirs aside, and copy it.
 """
 
+import json
 import os
 import sys
 
+import generation
 import volume
-from cluster import SLOTS, member_state, slot_id
+from cluster import RECORD, SLOT, SLOTS, Etcd, Unavailable, member_state, slot_id
+
+
+def check_choice():
+    """Returns etcd's record. It exits if another member is known to have all commits, or if etcd can't say."""
+    try:
+        etcd = Etcd()
+        record = json.loads(etcd.get(RECORD) or "null")
+        if not record or record["origin"] == SLOT and record["id"] != volume.read("generation"):
+            return record  # nothing runs without one, and an exchanged volume is meant to replace what does
+        keys = f"/service/{record['id']}/"
+        # The lock is read last, so that a member which has taken it meanwhile isn't missed.
+        sync = json.loads(etcd.get(keys + "sync") or "{}")
+        members = {slot: state for slot in SLOTS if (state := member_state(slot))}
+        lock = etcd.get(keys + "leader")
+    except Unavailable as error:
+        sys.exit(f"Nothing was chosen, because {error}: there may be a primary that this member can't reach. Repair "
+                 f"etcd first; `orch logs {slot_id(SLOT, '-etcd')}` shows what it is waiting for.")
+    if found := generation.objection(SLOT, lock, sync, members):
+        sys.exit(f"{slot_id(found[0])} {found[1]}")
+    return record
 
 
 def main(arguments):
@@ -21,10 +43,8 @@ def main(arguments):
         sys.exit("Usage: choose.sh [previous]")
     elif not volume.has_data():
         sys.exit("This member has no data: choose another one.")
-    elif primaries := [slot for slot in SLOTS if (member_state(slot) or {}).get("primary")]:
-        sys.exit(f"{slot_id(primaries[0])} is the primary and has all commits, so there is nothing to choose.")
     else:
-        volume.forget_generation()
+        volume.forget_generation(check_choice())
         print("The other members will now copy the data of this one.")
 
 

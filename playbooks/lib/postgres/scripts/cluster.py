@@ -13,6 +13,7 @@ SERVICE = os.environ.get("ORCH_PG_SERVICE", "")
 PEERS = [slot for slot in SLOTS if slot != SLOT]
 PATRONI_PORT, MEMBER_PORT = 8008, 8009
 ETCD_PORT, ETCD_PEER_PORT, ETCD_EMPTY_PORT = 2379, 2380, 2381
+RECORD = "/orch/generation"  # the key in etcd; see generation.py
 
 
 class Unavailable(Exception):

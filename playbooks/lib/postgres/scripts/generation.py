@@ -6,6 +6,7 @@ single instance, and starts a new generation, whose origin is that slot. The oth
 
 A member's state has these keys:
   generation  the id in its volume, or None
+  replaces    if it has no generation: the id in the record when its data was chosen, "" without a record, or None
   has_data    whether it has a data directory
   is_blank    whether it has never had any data
   timeline    the newest timeline that it knows
@@ -24,7 +25,9 @@ def decide(slot, own, record, peers, is_known):
     record is None if etcd has none. Only then are peers needed: the states of the other two, with None for one that
     doesn't respond. is_known says whether etcd has Patroni's keys for the member's own generation.
     """
-    if own["has_data"] and not own["generation"]:
+    # A chosen member may fail to start, and come back long after another one was chosen.
+    is_overtaken = record and record["origin"] != slot and own["replaces"] not in (None, record["id"])
+    if own["has_data"] and not own["generation"] and not is_overtaken:
         return FOUND, "This volume has new data, which the other members will copy."
     if record is None:
         return _without_record(slot, own, peers)
@@ -60,3 +63,25 @@ def _without_record(slot, own, peers):
     if last[0] is own:
         return FOUND, "etcd has lost its data. This member was the last primary, so the others will copy it."
     return WAIT, "etcd has lost its data. Waiting for the last primary."
+
+
+def objection(chosen, lock, sync, members):
+    """Returns the slot of a member that speaks against an operator's choice of a slot, and why; or None.
+
+    lock and sync are Patroni's keys "leader" and "sync" of the current generation, and are empty if missing: see
+    SyncState in its patroni/dcs/__init__.py. members has the states of those that respond, by their slots.
+    """
+    for slot, member in members.items():
+        if member["primary"]:
+            return slot, "is the primary and has all commits, so there is nothing to choose."
+    if lock:
+        return int(lock[-1]), ("still has the primary's lock, so it may be taking commits. If it is gone, the lock "
+                               "expires within 20 seconds: try again then.")
+    complete = f"{sync.get('leader')},{sync.get('sync_standby')}".split(",")
+    if f"member{chosen}" in complete:
+        return None
+    for slot, member in members.items():
+        if member["running"] and member["has_data"] and f"member{slot}" in complete:
+            return slot, ("has all commits, and should become the primary. If it doesn't, choose that one, or stop "
+                          "its host if it can't run.")
+    return None

@@ -12,10 +12,10 @@ import threading
 import generation
 import server
 import volume
-from cluster import MEMBER_PORT, PEERS, SLOT, SLOTS, Etcd, Unavailable, is_etcd_empty, member_state, say, serve, slot_id
+from cluster import (MEMBER_PORT, PEERS, RECORD, SLOT, SLOTS, Etcd, Unavailable, is_etcd_empty, member_state, say,
+                     serve, slot_id)
 from watch import Watch, call_patroni
 
-RECORD = "/orch/generation"
 STOP_SECONDS = 50  # less than stop_grace
 
 
@@ -62,11 +62,12 @@ class Member:
         self.stop()
 
     def step(self):
+        text = self.etcd.get(RECORD)
+        record = text and json.loads(text)
         if volume.read("chosen"):
             self.stop()
-            volume.return_to_chosen()
-        text, own = self.etcd.get(RECORD), volume.state()
-        record = text and json.loads(text)
+            volume.return_to_chosen(record)
+        own = volume.state()
         if self.patroni:
             if record and record["id"] == own["generation"] == self.scope:
                 return
@@ -80,7 +81,7 @@ class Member:
         if action == generation.CREATE:
             server.create()
         elif action == generation.FOUND:
-            volume.forget_generation()
+            volume.forget_generation(record)
             server.adopt()
             if self.publish(text, new := secrets.token_hex(6)):
                 volume.write("generation", new)
@@ -105,6 +106,8 @@ class Member:
                             "a backup with `orch volume restore`.")
             return
         check_secret()
+        if not volume.has_data():
+            volume.remove_incomplete()  # the clone may need its room
         # The member that starts last has the current version of the playbook, after an update or a rollback.
         old = self.etcd.get(keys + "config")
         config = json.loads(old or "{}")

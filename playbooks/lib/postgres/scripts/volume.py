@@ -6,6 +6,7 @@
   led-ID        the newest timeline of that generation on which this member was the primary
   previous/ID/  the data of an earlier generation
   chosen        the id of the earlier generation that an operator wants back
+  replaces      for data without a generation, the id of the one that it is meant to replace; empty for none
 """
 
 import contextlib
@@ -62,6 +63,7 @@ def state():
     generation = read("generation")
     return {
         "generation": generation,
+        "replaces": read("replaces"),
         "has_data": has_data(),
         "is_blank": not generation and not any(glob.glob(p, root_dir=ROOT) for p in _TRACES),
         "timeline": timeline(),
@@ -84,7 +86,7 @@ def set_aside(name):
 
 
 def follow(generation):
-    set_aside(read("generation") if has_data() else "incomplete")
+    set_aside((read("generation") or "overtaken") if has_data() else "incomplete")
     write("generation", generation)
 
 
@@ -93,8 +95,9 @@ def remove(name):
         os.remove(f"{ROOT}/{name}")
 
 
-def forget_generation():
-    """Makes the data count as new, so that the other members will copy it."""
+def forget_generation(record):
+    """Makes the data count as new, so that the other members will copy it. record is etcd's, or None."""
+    write("replaces", record["id"] if record else "")
     remove("generation")
 
 
@@ -104,11 +107,11 @@ def last_set_aside():
     return max(set(names) - {"incomplete"}, key=lambda name: os.stat(f"{PREVIOUS}/{name}").st_mtime, default=None)
 
 
-def return_to_chosen():
+def return_to_chosen(record):
     if os.path.exists(earlier := f"{PREVIOUS}/{read('chosen')}"):
         set_aside(has_data() and read("generation") or "incomplete")
         move(earlier, DATA)
-    forget_generation()
+    forget_generation(record)
     remove("chosen")
 
 
@@ -120,10 +123,14 @@ def prepare():
             move(earlier, DATA)
 
 
+def remove_incomplete():
+    shutil.rmtree(PREVIOUS + "/incomplete", ignore_errors=True)
+
+
 def expire():
     for path in glob.glob(PREVIOUS + "/*"):
         if time.time() - os.stat(path).st_mtime > KEEP_SECONDS:
-            shutil.rmtree(PREVIOUS + "/incomplete", ignore_errors=True)
+            remove_incomplete()
             if os.path.exists(path):
                 move(path, PREVIOUS + "/incomplete")  # so that half of it can never come back
                 shutil.rmtree(PREVIOUS + "/incomplete")
