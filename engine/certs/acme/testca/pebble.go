@@ -18,7 +18,7 @@ import (
 func (c *CA) pebble(httpPort, httpsPort int) (http.Handler, error) {
 	for name, value := range map[string]string{
 		"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_VA_ALWAYS_VALID": "0",
-		"PEBBLE_WFE_NONCEREJECT": "33", "PEBBLE_AUTHZREUSE": "0",
+		"PEBBLE_WFE_NONCEREJECT": "10", "PEBBLE_AUTHZREUSE": "0",
 	} {
 		if err := os.Setenv(name, value); err != nil {
 			return nil, err

@@ -40,7 +40,7 @@ type Mode string
 
 const (
 	// Pebble is Let's Encrypt's CA for tests (pebble.go). Each challenge has its own token and is "processing" while it
-	// is validated. This mode requires an external account binding and rejects a third of the valid nonces.
+	// is validated. This mode requires an external account binding and rejects a tenth of the valid nonces.
 	Pebble Mode = "pebble"
 	// Boulder is the CA that Let's Encrypt runs (boulder.go). All challenges of a name share one token and stay
 	// "pending" while they are validated. Each response to a challenge starts another validation.
