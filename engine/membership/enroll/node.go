@@ -173,7 +173,7 @@ func (d *Server) Leave(
 	if err := HoldsVolumes(d.Store.View(), id); err != nil && !r.Msg.AbandonVolumes {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	if err := cmp.Or(holdsLastReplica(d.Store.View(), id), runsSingleton(d.Store.View(), id)); err != nil {
+	if err := cmp.Or(holdsNeededReplica(d.Store.View(), id), runsSingleton(d.Store.View(), id)); err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	if err := d.remove(ctx, &api.RemoveNode{Id: id, AbandonVolumes: r.Msg.AbandonVolumes}); err != nil {

@@ -75,14 +75,21 @@ func HoldsVolumes(v state.View, node string) error {
 	return holds(n, all, strings.Join(append(ways, "or give it up with --abandon-volumes"), "; "))
 }
 
-// holdsLastReplica returns an error if a node has a replica in use that no peer could fill again.
-func holdsLastReplica(v state.View, node string) error {
+// holdsNeededReplica returns an error if a node has a replica whose service has too few other ready ones.
+func holdsNeededReplica(v state.View, node string) error {
 	for _, row := range v.VolumesAt(node) {
-		isUsed := row.NodeId == node && !row.InTrash() && len(v.VolumeUsers(row)) > 0
-		if isUsed && v.IsReplica(row) && !v.HasReadyPeer(row) {
-			return fmt.Errorf("cannot abandon volume %q: its service has no ready replica to fill it from; try again "+
-				"once `orch ps %s` shows one, or start it empty anyway with `orch node rm %s --abandon-volumes "+
-				"--force`", row.Id, row.Stack(), row.NodeName)
+		if row.NodeId != node || row.InTrash() || !v.IsReplica(row) {
+			continue
+		}
+		for _, slot := range v.VolumeUsers(row) {
+			id, _, _ := strings.Cut(slot, ".")
+			serving, out := v.Peers(id, row.Slots)
+			least := min(v.MinAvailable(v.Service(id), v.Declared(id)), len(serving)+len(out))
+			if len(serving) < max(least, 1) {
+				return fmt.Errorf("cannot abandon volume %q: %s has too few other ready replicas; try again once "+
+					"`orch ps %[2]s` shows them, or give it up anyway with `orch node rm %s --abandon-volumes --force`",
+					row.Id, id, row.NodeName)
+			}
 		}
 	}
 	return nil

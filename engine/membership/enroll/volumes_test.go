@@ -11,10 +11,10 @@ import (
 	"orch/engine/state"
 )
 
-func TestLeaveAbandonsAReplicaOnlyBesideAReadyOne(t *testing.T) {
+func TestLeaveAbandonsAReplicaOnlyIfItsServiceCanSpareIt(t *testing.T) {
 	r := newRig(t)
 	name := "db-" + api.TaskPlaceholder("slot")
-	db := &api.ServiceSpec{Name: "db", Mode: api.ModeReplicated, Replicas: 2, Task: &api.TaskSpec{
+	db := &api.ServiceSpec{Name: "db", Mode: api.ModeReplicated, Replicas: 3, Task: &api.TaskSpec{
 		Image: "v", Mounts: []*api.Mount{{Type: api.MountVolume, Source: name, Target: "/data"}},
 	}}
 	r.propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
@@ -23,7 +23,7 @@ func TestLeaveAbandonsAReplicaOnlyBesideAReadyOne(t *testing.T) {
 		}},
 		Versions: map[string]string{"db": "v"},
 	}}})
-	for key, node := range map[string]string{"1": "a", "2": "b"} {
+	for key, node := range map[string]string{"1": "a", "2": "b", "3": "c"} {
 		_, csr := r.request()
 		_, err := r.join(r.token(time.Hour), node, csr)
 		r.check(err)
@@ -42,14 +42,14 @@ func TestLeaveAbandonsAReplicaOnlyBesideAReadyOne(t *testing.T) {
 		}}})
 	}
 	leave := connect.NewRequest(&api.LeaveRequest{AbandonVolumes: true})
+	for node, task := range map[string]string{"b": "app/db.2#1", "c": "app/db.3#1"} {
+		_, err := r.Leave(r.as("a"), leave)
+		require.ErrorContains(t, err, `volume "app/db-1": app/db has too few other ready replicas`)
+		r.propose(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{Reports: []*api.ReportStatus{{
+			NodeId:   node,
+			Statuses: []*api.TaskStatus{{TaskId: task, State: api.TaskState_TASK_STATE_RUNNING, Ready: true}},
+		}}}}})
+	}
 	_, err := r.Leave(r.as("a"), leave)
-	require.ErrorContains(t, err, `volume "app/db-1": its service has no ready replica`)
-
-	r.propose(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{Reports: []*api.ReportStatus{{
-		NodeId: "b", Statuses: []*api.TaskStatus{
-			{TaskId: "app/db.2#1", State: api.TaskState_TASK_STATE_RUNNING, Ready: true},
-		},
-	}}}}})
-	_, err = r.Leave(r.as("a"), leave)
 	require.NoError(t, err)
 }
