@@ -6,30 +6,34 @@ The other members set theirs aside, and copy it.
 import json
 import os
 import sys
+import time
 
 import generation
 import volume
-from cluster import RECORD, SLOT, SLOTS, Etcd, Unavailable, member_state, slot_id
+from cluster import RECORD, SLOT, SLOTS, Etcd, Unavailable, member_state, say, slot_id
+
+PATIENCE = 45  # seconds for a member that has hung to be restarted
 
 
-def check_choice():
-    """Returns etcd's record. It exits if another member is known to have all commits, or if etcd can't say."""
-    try:
-        etcd = Etcd()
+def check_choice(etcd):
+    """Returns etcd's record. It exits if another member is known to have all commits."""
+    deadline = time.monotonic() + PATIENCE
+    while True:
         record = json.loads(etcd.get(RECORD) or "null")
         if not record or record["origin"] == SLOT and record["id"] != volume.read("generation"):
             return record  # nothing runs without one, and an exchanged volume is meant to replace what does
         keys = f"/service/{record['id']}/"
-        # The lock is read last, so that a member which has taken it meanwhile isn't missed.
         sync = json.loads(etcd.get(keys + "sync") or "{}")
         members = {slot: state for slot in SLOTS if (state := member_state(slot))}
-        lock = etcd.get(keys + "leader")
-    except Unavailable as error:
-        sys.exit(f"Nothing was chosen, because {error}: there may be a primary that this member can't reach. Repair "
-                 f"etcd first; `orch logs {slot_id(SLOT, '-etcd')}` shows what it is waiting for.")
-    if found := generation.objection(SLOT, lock, sync, members):
-        sys.exit(f"{slot_id(found[0])} {found[1]}")
-    return record
+        # The lock is read last, so that a member which has taken it meanwhile isn't missed.
+        if found := generation.objection(SLOT, etcd.get(keys + "leader"), sync, members):
+            sys.exit(f"{slot_id(found[0])} {found[1]}")
+        away = [slot for slot in generation.better(SLOT, sync) if members.get(slot, {}).get("has_data", True)]
+        if not away or time.monotonic() > deadline:
+            return record
+        say(f"Waiting up to {PATIENCE} seconds for {' or '.join(map(slot_id, away))}, which may have more commits. "
+            "Press Ctrl-C if you can bring it back.")
+        time.sleep(1)
 
 
 def main(arguments):
@@ -44,7 +48,13 @@ def main(arguments):
     elif not volume.has_data():
         sys.exit("This member has no data: choose another one.")
     else:
-        volume.forget_generation(check_choice())
+        try:
+            volume.forget_generation(check_choice(Etcd()))
+        except Unavailable as error:
+            sys.exit(f"Nothing was chosen, because {error}: there may be a primary that this member can't reach. "
+                     f"Repair etcd first; `orch logs {slot_id(SLOT, '-etcd').rpartition('.')[0]}` shows how.")
+        except KeyboardInterrupt:
+            sys.exit("Nothing was chosen.")
         print("The other members will now copy the data of this one.")
 
 

@@ -77,11 +77,15 @@ def objection(chosen, lock, sync, members):
     if lock:
         return int(lock[-1]), ("still has the primary's lock, so it may be taking commits. If it is gone, the lock "
                                "expires within 20 seconds: try again then.")
-    complete = f"{sync.get('leader')},{sync.get('sync_standby')}".split(",")
-    if f"member{chosen}" in complete:
-        return None
-    for slot, member in members.items():
-        if member["running"] and member["has_data"] and f"member{slot}" in complete:
+    for slot in better(chosen, sync):
+        if slot in members and members[slot]["running"] and members[slot]["has_data"]:
             return slot, ("has all commits, and should become the primary. If it doesn't, choose that one, or stop "
                           "its host if it can't run.")
     return None
+
+
+def better(chosen, sync):
+    """Returns the slots that are known to have had all commits, unless the chosen one is among them."""
+    names = f"{sync.get('leader')},{sync.get('sync_standby')}".split(",")
+    complete = [slot for slot in (1, 2, 3) if f"member{slot}" in names]
+    return [] if chosen in complete else complete

@@ -5,4 +5,4 @@ set -e
 rm -rf "$ORCH_PG_ETCD_DATA.previous"
 mv "$ORCH_PG_ETCD_DATA" "$ORCH_PG_ETCD_DATA.previous"
 echo 'This member of etcd restarts without its data.'
-kill 1
+kill -HUP 1 # after SIGTERM, etcd would wait for requests that never end without a quorum

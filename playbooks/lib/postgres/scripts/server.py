@@ -63,7 +63,8 @@ def start_patroni(generation):
     config = {
         "scope": generation,
         "name": NAME,
-        "log": {"level": "WARNING"},  # INFO has a line for each second
+        # INFO has a line for each second, but also the reason why pg_rewind has failed.
+        "log": {"level": "WARNING", "loggers": {"patroni.postgresql.rewind": "INFO"}},
         "restapi": {
             "listen": f"0.0.0.0:{PATRONI_PORT}", "connect_address": f"{member_host(SLOT)}:{PATRONI_PORT}",
             "authentication": login,

@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import os
 import threading
 import time
 
@@ -58,7 +59,7 @@ class Watch:
         """Returns why the member isn't ready, or None."""
         age = time.monotonic() - self._checked_at
         if self.is_primary and age > PRIMARY_SECONDS:
-            return "Commits don't complete: no standby confirms them, or PostgreSQL hangs."
+            return "Commits don't complete: the standbys are gone or behind, or PostgreSQL hangs."
         return "PostgreSQL doesn't respond." if age > STANDBY_SECONDS else self._problem
 
     def _watch_start(self):
@@ -100,6 +101,8 @@ class Watch:
                 self._problem = self._check()
             except (psycopg2.Error, OSError) as error:
                 self._problem = "PostgreSQL isn't available: " + " ".join(str(error).split())
+                if not os.path.exists(server.SOCKETS + "/.s.PGSQL.5432"):
+                    self._problem = "PostgreSQL doesn't run yet: Patroni is cloning, rewinding or starting it."
                 self._connection, self.is_primary, self._has_caught_up = None, False, False
             self._checked_at = time.monotonic()
 
