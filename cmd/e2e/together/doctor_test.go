@@ -139,6 +139,7 @@ var (
 		crash + "|deploy the version that should run|or remove the dependency|(in its|the changed) playbook")
 	blamesPlacement = regexp.MustCompile(`node\.labels|what it needs in its playbook|\bnear\b`)
 	networkUser     = regexp.MustCompile(`network \S+ is used by ([\w/-]+).*: remove these services`)
+	forcedAbandon   = regexp.MustCompile(`cannot abandon volume "(\S+)".*--force starts it empty anyway`)
 	downNode        = regexp.MustCompile(`node (n\d)(?:: it has been down|: Docker can't be used| back)`)
 )
 
@@ -150,6 +151,9 @@ func (c *cluster) advice(id, text string) (lines []string) {
 				lines = append(lines, line)
 			}
 		}
+	}
+	if m := forcedAbandon.FindStringSubmatch(text); m != nil {
+		lines = append(lines, "orch volume abandon "+m[1]+" --force")
 	}
 	if strings.Contains(text, "`orch backup target add off URL`") {
 		lines = append(lines, "add-target")
