@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state/phrase"
 )
 
@@ -183,25 +182,8 @@ func (w *writer) rollBack(old *api.Rollout, reason *api.Phrase) {
 	svc.Spec, svc.Version, svc.UpdatedAt = r.From, r.FromVersion, w.now
 	w.noteSchedule(w.Service(svc.Id), svc) // it may have been a job
 	w.keepCount(w.Service(svc.Id), svc)
-	svc.Release = cmp.Or(r.FromRelease, svc.StableRelease, w.unprovenRelease(svc))
+	svc.Release = cmp.Or(r.FromRelease, svc.StableRelease, svc.Release)
 	w.put(serviceTable, svc)
-}
-
-// returnsToUnproven is the command set since which a service without a stable release also goes back to an earlier one.
-const returnsToUnproven = 12
-
-// unprovenRelease returns the newest release, up to its own, that declares the task of a service. Only that one says
-// which data the task shares.
-func (w *writer) unprovenRelease(svc *api.Service) uint64 {
-	if w.set < returnsToUnproven || svc.StableRelease > 0 {
-		return svc.Release
-	}
-	for _, r := range slices.Backward(w.Releases(svc.Stack)) {
-		if r.Number <= svc.Release && proto.Equal(spec.Find(r.Spec.GetServices(), svc.Name).GetTask(), svc.Spec.Task) {
-			return r.Number
-		}
-	}
-	return svc.Release
 }
 
 // reopen drops the open op of a service's rollout when its stack starts again, as the op's deadline

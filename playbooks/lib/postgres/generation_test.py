@@ -64,9 +64,14 @@ class Generations(unittest.TestCase):
         self.assertIsNone(against(3, None, sync, {3: standby}))
         self.assertIsNone(against(3, None, {}, {2: standby, 3: standby}))
 
-    def test_a_choice_ends_once_another_member_was_chosen(self):
-        chosen = LOADED | {"replaces": "a"}
-        self.assertEqual(actions({"id": "a", "origin": 1}, A, chosen, A), [RUN, FOUND, RUN])
-        self.assertEqual(actions({"id": "b", "origin": 3}, B, chosen, B), [RUN, FOLLOW, RUN])
-        self.assertEqual(actions({"id": "b", "origin": 2}, B, chosen, B), [RUN, FOUND, RUN])  # it was interrupted
-        self.assertEqual(actions({"id": "b", "origin": 3}, B, LOADED | {"replaces": ""}, B), [RUN, FOLLOW, RUN])
+    def test_a_choice_ends_once_the_database_has_continued(self):
+        def action(replaces, **record):
+            return decide(2, LOADED | {"replaces": replaces}, {"origin": 2, "status": "old"} | record, [], True)[0]
+
+        chosen = {"id": "a", "status": "old"}
+        self.assertEqual(action(chosen, id="a"), FOUND)
+        self.assertEqual(action(chosen, id="a", status="new"), FOLLOW)  # the primary has returned
+        self.assertEqual(action(chosen, id="b", origin=3), FOLLOW)  # another member was chosen
+        self.assertEqual(action(chosen, id="b"), FOUND)  # it was interrupted after it had changed the record
+        self.assertEqual(action({"id": None}, id="b", origin=3), FOLLOW)
+        self.assertEqual(action({"id": "a"}, id="a", status="new"), FOUND)  # a restore replaces a running database

@@ -15,22 +15,23 @@ from cluster import RECORD, SLOT, SLOTS, Etcd, Unavailable, member_state, say, s
 PATIENCE = 45  # seconds for a member that has hung to be restarted
 
 
-def check_choice(etcd):
-    """Returns etcd's record. It exits if another member is known to have all commits."""
+def choose(etcd):
+    """Chooses this member's data. It exits if another member is known to have all commits."""
     deadline = time.monotonic() + PATIENCE
     while True:
         record = json.loads(etcd.get(RECORD) or "null")
         if not record or record["origin"] == SLOT and record["id"] != volume.read("generation"):
-            return record  # nothing runs without one, and an exchanged volume is meant to replace what does
+            # Nothing runs without a record, and an exchanged volume is meant to replace what does.
+            return volume.forget_generation(record)
         keys = f"/service/{record['id']}/"
-        sync = json.loads(etcd.get(keys + "sync") or "{}")
+        status, sync = etcd.get(keys + "status"), json.loads(etcd.get(keys + "sync") or "{}")
         members = {slot: state for slot in SLOTS if (state := member_state(slot))}
         # The lock is read last, so that a member which has taken it meanwhile isn't missed.
         if found := generation.objection(SLOT, etcd.get(keys + "leader"), sync, members):
             sys.exit(f"{slot_id(found[0])} {found[1]}")
         away = [slot for slot in generation.better(SLOT, sync) if members.get(slot, {}).get("has_data", True)]
         if not away or time.monotonic() > deadline:
-            return record
+            return volume.forget_generation(record, status=status)
         say(f"Waiting up to {PATIENCE} seconds for {' or '.join(map(slot_id, away))}, which may have more commits. "
             "Press Ctrl-C if you can bring it back.")
         time.sleep(1)
@@ -49,7 +50,7 @@ def main(arguments):
         sys.exit("This member has no data: choose another one.")
     else:
         try:
-            volume.forget_generation(check_choice(Etcd()))
+            choose(Etcd())
         except Unavailable as error:
             sys.exit(f"Nothing was chosen, because {error}: there may be a primary that this member can't reach. "
                      f"Repair etcd first; `orch logs {slot_id(SLOT, '-etcd').rpartition('.')[0]}` shows how.")

@@ -6,7 +6,8 @@ single instance, and starts a new generation, whose origin is that slot. The oth
 
 A member's state has these keys:
   generation  the id in its volume, or None
-  replaces    if it has no generation: the id in the record when its data was chosen, "" without a record, or None
+  replaces    if it has no generation: None, or {"id"} of the record when its data was chosen; if that was for lack of
+              a primary, also {"status"}, Patroni's key of that name, which changes once there is one
   has_data    whether it has a data directory
   is_blank    whether it has never had any data
   timeline    the newest timeline that it knows
@@ -22,12 +23,13 @@ _CHOOSE = "may lack commits. To use its data anyway, run `orch exec {slot} sh /o
 def decide(slot, own, record, peers, is_known):
     """Returns what a member does next, and why. In that text, {slot} stands for the member's id.
 
-    record is None if etcd has none. Only then are peers needed: the states of the other two, with None for one that
-    doesn't respond. is_known says whether etcd has Patroni's keys for the member's own generation.
+    record has the status of its generation added, and is None if etcd has none. Only then are peers needed: the states
+    of the other two, with None for one that doesn't respond. is_known says whether etcd has Patroni's keys for the
+    member's own generation.
     """
-    # A chosen member may fail to start, and come back long after another one was chosen.
-    is_overtaken = record and record["origin"] != slot and own["replaces"] not in (None, record["id"])
-    if own["has_data"] and not own["generation"] and not is_overtaken:
+    if own["has_data"] and not own["generation"]:
+        if record and own["replaces"] and _is_overtaken(slot, own["replaces"], record):
+            return FOLLOW, "The database has continued without this member since it was chosen."
         return FOUND, "This volume has new data, which the other members will copy."
     if record is None:
         return _without_record(slot, own, peers)
@@ -39,6 +41,13 @@ def decide(slot, own, record, peers, is_known):
     if is_known:
         return RETURN, "This volume has earlier data again, so all members return to theirs."
     return WAIT, "This member has earlier data again, but " + _CHOOSE
+
+
+def _is_overtaken(slot, replaces, record):
+    """Reports whether a choice has ended. The chosen member may fail to start, and come back weeks later."""
+    if record["id"] != replaces["id"]:
+        return record["origin"] != slot
+    return replaces.get("status", record["status"]) != record["status"]
 
 
 def _without_record(slot, own, peers):

@@ -73,6 +73,7 @@ class Member:
                 return
             self.stop()
             own = volume.state()
+        record = record and record | {"status": self.etcd.get(f"/service/{record['id']}/status")}
         peers = [] if record else [member_state(slot) for slot in PEERS]
         is_known = bool(self.etcd.get(f"/service/{own['generation']}/sync"))
         action, why = generation.decide(SLOT, own, record, peers, is_known)
@@ -81,7 +82,8 @@ class Member:
         if action == generation.CREATE:
             server.create()
         elif action == generation.FOUND:
-            volume.forget_generation(record)
+            if own["generation"] or not own["replaces"]:
+                volume.forget_generation(record)
             server.adopt()
             if self.publish(text, new := secrets.token_hex(6)):
                 volume.write("generation", new)

@@ -6,11 +6,12 @@
   led-ID        the newest timeline of that generation on which this member was the primary
   previous/ID/  the data of an earlier generation
   chosen        the id of the earlier generation that an operator wants back
-  replaces      for data without a generation, the id of the one that it is meant to replace; empty for none
+  replaces      for data without a generation, what it is meant to replace; see generation.py
 """
 
 import contextlib
 import glob
+import json
 import os
 import shutil
 import time
@@ -63,7 +64,7 @@ def state():
     generation = read("generation")
     return {
         "generation": generation,
-        "replaces": read("replaces"),
+        "replaces": json.loads(read("replaces") or "null"),
         "has_data": has_data(),
         "is_blank": not generation and not any(glob.glob(p, root_dir=ROOT) for p in _TRACES),
         "timeline": timeline(),
@@ -95,9 +96,9 @@ def remove(name):
         os.remove(f"{ROOT}/{name}")
 
 
-def forget_generation(record):
+def forget_generation(record, **more):
     """Makes the data count as new, so that the other members will copy it. record is etcd's, or None."""
-    write("replaces", record["id"] if record else "")
+    write("replaces", json.dumps({"id": record and record["id"]} | more))
     remove("generation")
 
 
