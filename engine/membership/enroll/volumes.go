@@ -78,7 +78,7 @@ func HoldsVolumes(v state.View, node string) error {
 // holdsNeededReplica returns an error if a node has a replica whose service has too few other ready ones.
 func holdsNeededReplica(v state.View, node string) error {
 	for _, row := range v.VolumesAt(node) {
-		if row.NodeId != node || row.InTrash() || !v.IsReplica(row) {
+		if row.NodeId != node || !row.Exists || !v.IsReplica(row) {
 			continue
 		}
 		for _, slot := range v.VolumeUsers(row) {
