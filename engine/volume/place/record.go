@@ -106,26 +106,22 @@ func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, node s
 		return row.NodeId == node || l.view.Node(row.NodeId) == nil && state.AgentSet(n) >= state.RecordsVolumes &&
 			(svc.Spec.Mode != api.ModeGlobal || row.NodeName == n.GetName())
 	}
-	// A host that has just joined may be about to report a generation 0 that was replaced long ago.
-	replaced := c.generation > 1 && svc.Spec.Mode != api.ModeGlobal && state.AgentSet(n) >= state.RecordsVolumes
+	// A host that has just joined may be about to report a generation 0 that was replaced long ago. Global services
+	// otherwise keep the documented name on new nodes, so for them only the name of a removed node counts.
+	isBack := slices.ContainsFunc(l.view.Cluster().GetRemoved(), func(gone *api.RemovedNode) bool {
+		return gone.Name == n.GetName()
+	})
+	replaced := c.generation > 1 && (svc.Spec.Mode != api.ModeGlobal || isBack) &&
+		state.AgentSet(n) >= state.RecordsVolumes
 	if replaced || slices.ContainsFunc(only(c.trash, blocksFirstName), confusable) {
 		return c.generation
 	}
 	for _, row := range c.live {
-		if row.Exists && confusable(row) || row.Busy() && row.Operation.Target == node || l.hasLeftHost(row, n) {
+		if row.Exists && confusable(row) || row.Busy() && row.Operation.Target == node {
 			return c.generation
 		}
 	}
 	return 0
-}
-
-// hasLeftHost reports whether a row's data came from a removed node with the name of this one. That host may still have
-// the outdated copy, whose row is forgotten after its time in the trash.
-func (l *Ledger) hasLeftHost(row *api.Volume, n *api.Node) bool {
-	return state.AgentSet(n) >= state.RecordsVolumes &&
-		slices.ContainsFunc(l.view.Cluster().GetRemoved(), func(gone *api.RemovedNode) bool {
-			return gone.Id == row.Operation.GetSource() && gone.Id != row.NodeId && gone.Name == n.GetName()
-		})
 }
 
 // succeed takes the slots off a row whose place a task's slot has taken, as after a service was renamed.
