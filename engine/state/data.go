@@ -21,7 +21,31 @@ func (v View) DataOf(service, version string) []spec.Data {
 		return nil
 	}
 	stack := v.Declaring(svc, task)
-	return spec.DataOf(stack, foldersOf(stack), svc.Name, task)
+	return spec.DataOf(stack, foldersOf(v.sharingFolders(svc, task, stack)), svc.Name, task)
+}
+
+// keepsReaders is the command set since which the readers of a folder stay with it during a release that drops it.
+const keepsReaders = 12
+
+// sharingFolders returns the stack that says who writes to the folders that a task reads. That is the given one, unless
+// its service lacks one of those mounts, and so may have lost the writer too.
+func (v View) sharingFolders(svc *api.Service, task *api.TaskSpec, stack *api.StackSpec) *api.StackSpec {
+	hasMounts := func(stack *api.StackSpec) bool {
+		return !slices.ContainsFunc(task.Mounts, func(m *api.Mount) bool {
+			isSame := func(other *api.Mount) bool { return other.Source == m.Source }
+			return m.Type == api.MountBind && m.ReadOnly &&
+				!slices.ContainsFunc(spec.Find(stack.GetServices(), svc.Name).GetTask().GetMounts(), isSame)
+		})
+	}
+	if hasMounts(stack) || v.Cluster().GetVersion() < keepsReaders {
+		return stack
+	}
+	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
+		if hasMounts(r.Spec) {
+			return r.Spec
+		}
+	}
+	return stack
 }
 
 // knownFolders has the *spec.Folders of each stack that is still in memory, by a weak pointer to the stack.
