@@ -29,6 +29,8 @@ type Oracle struct {
 	rejoined map[string]bool
 	// readsHost has the ids of tasks and folders for which isOfHost held at the start. They stay where they are.
 	readsHost map[string]bool
+	// placedUnder has the playbook of each task's version at the time when the task got its node.
+	placedUnder map[string]*api.StackSpec
 	// unplanned is set once mounts have changed while a volume had several copies. Whether services can share those is
 	// for a plan to refuse, and these tests make none.
 	unplanned bool
@@ -66,6 +68,7 @@ type history struct {
 func NewOracle(w *simulate.World) *Oracle {
 	o := &Oracle{
 		world: w, copies: map[*simulate.Copy]*history{}, rejoined: map[string]bool{}, readsHost: map[string]bool{},
+		placedUnder: map[string]*api.StackSpec{},
 	}
 	w.Witness = o
 	return o
@@ -253,8 +256,14 @@ func (o *Oracle) isDue(t *api.Task, d *dataset) bool {
 	if isOfNode(t.SlotId) { // its service may have another mode by now
 		return d.copy.Host == v.Node(t.NodeId).GetName()
 	}
-	if len(d.slots) == 0 { // another replica may get it
-		return v.Service(t.ServiceId).GetSpec().GetReplicas() < 2 && strings.HasSuffix(t.SlotId, ".1")
+	if len(d.slots) == 0 { // another replica may get it, or another service if each node has its own
+		isTaken := func(other *api.Task) bool {
+			return o.isPerNode(t, d.id) && other.ServiceId != t.ServiceId && state.Wanted(other) &&
+				v.Node(other.NodeId).GetName() == d.copy.Host &&
+				spec.Mounts(v.Version(other.ServiceId, other.Version).GetTask(), d.id[strings.Index(d.id, "/")+1:])
+		}
+		return !slices.ContainsFunc(v.Tasks(), isTaken) &&
+			v.Service(t.ServiceId).GetSpec().GetReplicas() < 2 && strings.HasSuffix(t.SlotId, ".1")
 	}
 	return !slices.ContainsFunc(d.slots, func(slot string) bool {
 		_, key, _ := strings.Cut(slot, ".")
@@ -268,9 +277,13 @@ func (o *Oracle) isDue(t *api.Task, d *dataset) bool {
 // of another slot. The data of a service that was renamed or removed stays due.
 func (o *Oracle) isKeptApart(t *api.Task, slot, id string) bool {
 	stack, name, _ := strings.Cut(id, "/")
-	return o.isPerNode(t, id) && slices.ContainsFunc(o.playbookOf(t).Services, func(s *api.ServiceSpec) bool {
-		return strings.HasPrefix(slot, spec.ServiceID(stack, s.Name)+".") && spec.Mounts(s.Task, name)
-	})
+	keepsApart := func(playbook *api.StackSpec) bool {
+		return spec.DeclaredVolume(playbook, name).GetCopies() == api.CopiesPerNode &&
+			slices.ContainsFunc(playbook.Services, func(s *api.ServiceSpec) bool {
+				return strings.HasPrefix(slot, spec.ServiceID(stack, s.Name)+".") && spec.Mounts(s.Task, name)
+			})
+	}
+	return keepsApart(o.playbookOf(t)) || keepsApart(o.placedUnder[t.Id])
 }
 
 func (o *Oracle) isPerNode(t *api.Task, id string) bool {

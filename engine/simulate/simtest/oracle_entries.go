@@ -17,6 +17,10 @@ func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool)
 		if gone, is := d.Before.(*api.Node); is && d.After == nil {
 			o.Removed(gone)
 		}
+		was, _ := d.Before.(*api.Task)
+		if t, _ := d.After.(*api.Task); t.GetNodeId() != "" && was.GetNodeId() == "" {
+			o.placedUnder[t.Id] = o.playbookOf(t)
+		}
 		svc, _ := d.After.(*api.Service)
 		if svc.GetRemoved() || svc.GetStableVersion() != "" && svc.Version != svc.StableVersion {
 			o.releaseHosts()

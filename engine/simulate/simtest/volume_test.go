@@ -167,7 +167,7 @@ func (r *trial) isEmpty(row *api.Volume) bool {
 	})
 }
 
-var advice = regexp.MustCompile("`orch volume (abandon|adopt|move) ([^`]*)`")
+var advice = regexp.MustCompile("`orch volume (abandon|adopt|move|rm) ([^`]*)`")
 
 // followAdvice runs the last command that the wait of a slot names, and reports whether there was one.
 func (c *chance) followAdvice(idle map[string]string) bool {
@@ -191,7 +191,8 @@ func (c *chance) followAdvice(idle map[string]string) bool {
 		if command[1] == "move" {
 			c.try(c.Move(simulate.Move{Volume: r.Volume, From: r.Node, To: words[1]}))
 		} else {
-			c.ask(func() error { return c.actOnOne(volumeActions[command[1]], r) })
+			action := volumeActions[strings.Replace(command[1], "rm", "volume-rm", 1)]
+			c.ask(func() error { return c.actOnOne(action, r) })
 		}
 		c.run(time.Hour, 0)
 		return true
@@ -199,7 +200,7 @@ func (c *chance) followAdvice(idle map[string]string) bool {
 	return false
 }
 
-var choice = regexp.MustCompile("choose one: .*`--node (\\S+) --generation (\\d+)`")
+var choice = regexp.MustCompile("choose one: .*`--node (\\S+?)(?: --generation (\\d+))?`")
 
 var rival = regexp.MustCompile("could replace several .*`--node (\\S+?)(?: --generation \\d+)?`; abandon those")
 
@@ -213,6 +214,9 @@ func (c *chance) actOnOne(action simulate.VolumeAction, r *api.VolumeRequest) er
 	flags := choice.FindStringSubmatch(fmt.Sprint(err))
 	if flags == nil {
 		return err
+	}
+	if flags[2] == "" {
+		return c.Act(action, &api.VolumeRequest{Volume: r.Volume, Node: flags[1]})
 	}
 	generation, err := strconv.ParseUint(flags[2], 10, 64)
 	if err != nil {
