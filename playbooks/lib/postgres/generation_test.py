@@ -66,11 +66,13 @@ class Generations(unittest.TestCase):
 
     def test_a_choice_ends_once_the_database_has_continued(self):
         def action(replaces, **record):
-            return decide(2, LOADED | {"replaces": replaces}, {"origin": 2, "status": "old"} | record, [], True)[0]
+            record = {"origin": 2, "status": "old", "leader": "member1"} | record
+            return decide(2, LOADED | {"replaces": replaces}, record, [], True)[0]
 
         chosen = {"id": "a", "status": "old"}
         self.assertEqual(action(chosen, id="a"), FOUND)
         self.assertEqual(action(chosen, id="a", status="new"), FOLLOW)  # the primary has returned
+        self.assertEqual(action(chosen, id="a", status="new", leader="member2"), FOUND)  # it was promoted itself
         self.assertEqual(action(chosen, id="b", origin=3), FOLLOW)  # another member was chosen
         self.assertEqual(action(chosen, id="b"), FOUND)  # it was interrupted after it had changed the record
         self.assertEqual(action({"id": None}, id="b", origin=3), FOLLOW)

@@ -23,9 +23,9 @@ _CHOOSE = "may lack commits. To use its data anyway, run `orch exec {slot} sh /o
 def decide(slot, own, record, peers, is_known):
     """Returns what a member does next, and why. In that text, {slot} stands for the member's id.
 
-    record has the status of its generation added, and is None if etcd has none. Only then are peers needed: the states
-    of the other two, with None for one that doesn't respond. is_known says whether etcd has Patroni's keys for the
-    member's own generation.
+    record has the status and the last leader of its generation added, and is None if etcd has none. Only then are
+    peers needed: the states of the other two, with None for one that doesn't respond. is_known says whether etcd has
+    Patroni's keys for the member's own generation.
     """
     if own["has_data"] and not own["generation"]:
         if record and own["replaces"] and _is_overtaken(slot, own["replaces"], record):
@@ -47,7 +47,7 @@ def _is_overtaken(slot, replaces, record):
     """Reports whether a choice has ended. The chosen member may fail to start, and come back weeks later."""
     if record["id"] != replaces["id"]:
         return record["origin"] != slot
-    return replaces.get("status", record["status"]) != record["status"]
+    return record["leader"] != f"member{slot}" and replaces.get("status", record["status"]) != record["status"]
 
 
 def _without_record(slot, own, peers):

@@ -73,7 +73,9 @@ class Member:
                 return
             self.stop()
             own = volume.state()
-        record = record and record | {"status": self.etcd.get(f"/service/{record['id']}/status")}
+        if record:
+            status, sync = (self.etcd.get(f"/service/{record['id']}/{key}") for key in ("status", "sync"))
+            record |= {"status": status, "leader": json.loads(sync or "{}").get("leader")}
         peers = [] if record else [member_state(slot) for slot in PEERS]
         is_known = bool(self.etcd.get(f"/service/{own['generation']}/sync"))
         action, why = generation.decide(SLOT, own, record, peers, is_known)
