@@ -68,6 +68,14 @@ func (p *planner) awaitsData(r schedule.Request) *api.Phrase {
 	return place.InUse(p.view, r.Service, r.Task)
 }
 
+// overtaken returns why a task can't have the node that was chosen for it after all, or nil.
+func (p *planner) overtaken(t *api.Task, node string) *api.Phrase {
+	if h := p.homes[t.Id]; h != nil && node != "" {
+		return p.ledger.Overtaken(h, node)
+	}
+	return nil
+}
+
 // settle records in the rows and in the slot that a task's data is on a node, and returns the task's generations.
 func (p *planner) settle(pl planned, t *api.Task, node string) map[string]uint64 {
 	h := p.homes[t.Id]

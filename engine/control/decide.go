@@ -13,6 +13,9 @@ import (
 // and can be changed.
 func (p *planner) decide(pl planned, r schedule.Request, d schedule.Decision) {
 	t, now := r.Task, timestamppb.New(p.now)
+	if why := p.overtaken(t, d.Node); why != nil {
+		d = schedule.Decision{Reason: why}
+	}
 	var hold *api.Phrase // why the task before has to stop first
 	if d.Node != "" {
 		hold = d.Reason

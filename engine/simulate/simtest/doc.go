@@ -177,7 +177,7 @@
 //	    volume_wiped_disk volume_unmounted_disk volume_fresh_host_of_the_same_name volume_adopt
 //	    volume_replica volume_replica_stopped volume_replica_unready_moves
 //	    volume_abandon TestNeverSilentlyEmpty TestDataSurvivesFaults TestAdviceResolvesWaits
-//	    volume_dropped_before_a_start volume_of_a_former_global_task
+//	    volume_dropped_before_a_start volume_of_a_former_global_task volume_created_by_two_releases
 //	    volume_adopt_beside_a_global_service
 //	    volume_scaled_down_to_a_new_slot
 //	    volume_replaced_after_its_adoption volume_abandoned_during_a_rename

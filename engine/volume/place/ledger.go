@@ -25,6 +25,7 @@ type Ledger struct {
 	claimed  map[string]string        // by key of an unused row, the service of the Home that has chosen it
 	beside   map[string]*api.Volume   // by id of shared data without a row, the row whose node gets it
 	choosing map[string]string        // by slot, whether it or its twin chooses a node for its data
+	creators map[string]*Home         // by id, of the first task that isn't global and got a new row
 	groups   map[*api.StackSpec]*Groups
 	surveys  map[surveyKey]*survey
 }
@@ -44,6 +45,7 @@ func NewLedger(v state.View) *Ledger {
 		copies: map[string]*copies{}, changed: map[string]*api.Volume{}, deleted: map[string]bool{},
 		taken: map[string]bool{}, claimed: map[string]string{}, groups: map[*api.StackSpec]*Groups{},
 		surveys: map[surveyKey]*survey{}, beside: map[string]*api.Volume{}, choosing: map[string]string{},
+		creators: map[string]*Home{},
 	}
 }
 

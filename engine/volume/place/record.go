@@ -44,6 +44,23 @@ func (l *Ledger) awaitsHost(id string, node *api.Node) bool {
 	})
 }
 
+// Overtaken returns a wait if a task would create data on a node although a task of another service has created it
+// elsewhere in this pass. If their releases differ, no group ties them. The next pass sees that row.
+func (l *Ledger) Overtaken(h *Home, node string) *api.Phrase {
+	if h.groups == nil {
+		return nil
+	}
+	for _, n := range h.needs {
+		id := l.idOn(h.svc.Stack, n.Data, node, "")
+		first := l.creators[id]
+		if first != nil && first.svc.Id != h.svc.Id && l.on(id, node) == nil && !h.groups.IsPerNode(n.Name) {
+			_, name := spec.SplitServiceID(first.user)
+			return phrase.AwaitsAnchorNode(name)
+		}
+	}
+	return nil
+}
+
 // Record notes that a task gets a node: its slot is listed in the rows there, which are created if necessary.
 func (l *Ledger) Record(h *Home, node string) (p Placed) {
 	if !l.recorded {
@@ -54,6 +71,9 @@ func (l *Ledger) Record(h *Home, node string) (p Placed) {
 		row := l.on(id, node)
 		if row == nil {
 			row = l.create(id, n.Data, h.svc, node, l.freeGeneration(id, n.Data, h.svc, node))
+			if h.groups != nil && l.creators[id] == nil {
+				l.creators[id] = h
+			}
 		}
 		p.Found = p.Found || n.unused
 		if !lists(row, h.slot) || !lists(row, h.user) {
