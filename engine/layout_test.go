@@ -340,7 +340,7 @@ var may = map[string][]string{
 	"playbooks/compose/swarm":   {"playbooks/compose"},
 	"playbooks/eval": {
 		"playbooks", "engine/api", "engine/spec", "engine/control/rollout", "builtins", "builtins/formats",
-		"playbooks/packages", "internal/atomicfile",
+		"playbooks/packages", "internal/atomicfile", "internal/wake",
 	},
 	"playbooks/lsp":      {"playbooks/eval", "playbooks/analysis"},
 	"playbooks/packages": {"internal/spelling"},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"runtime/metrics"
 	"sync"
 	"time"
@@ -89,7 +90,12 @@ func guard(ctx context.Context, thread *starlark.Thread, o Options, cancelled ch
 		memory = DefaultMaxMemory
 	}
 	caller := ctx
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithCancelCause(ctx)
+	patience := noStall
+	if o.Path != "" { // it reads files
+		patience = maxStall
+	}
+	stop := timeLimit{os.Getpid(), limit, patience}.watch(cancel)
 	end := func(why string) {
 		thread.Cancel(why)
 		select {
@@ -107,11 +113,13 @@ func guard(ctx context.Context, thread *starlark.Thread, o Options, cancelled ch
 		for {
 			select {
 			case <-ctx.Done():
-				switch {
+				switch cause := context.Cause(ctx); {
 				case caller.Err() != nil:
 					end("interrupted")
-				case errors.Is(ctx.Err(), context.DeadlineExceeded):
+				case errors.Is(cause, errTooLong):
 					end(timeMessage(what, limit))
+				case errors.Is(cause, errStalled):
+					end(stallError(what, limit).Error())
 				}
 				return
 			case <-tick.C:
@@ -121,7 +129,7 @@ func guard(ctx context.Context, thread *starlark.Thread, o Options, cancelled ch
 			}
 		}
 	})
-	return func() { cancel(); watch.Wait() }
+	return func() { cancel(stop()); watch.Wait() }
 }
 
 // limitSteps limits the number of further steps of the thread.
@@ -130,10 +138,6 @@ func limitSteps(thread *starlark.Thread, what string, steps uint64) {
 	thread.OnMaxSteps = func(t *starlark.Thread) {
 		t.Cancel(fmt.Sprintf("the %s took more than %d steps; is a loop too long?", what, steps))
 	}
-}
-
-func timeMessage(what string, limit time.Duration) string {
-	return fmt.Sprintf("the %s took longer than %v", what, limit)
 }
 
 func memoryMessage(what string, limit uint64) string {

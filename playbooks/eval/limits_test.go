@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,37 +17,34 @@ import (
 // An operation that can't be cancelled, such as doubling a string of gigabytes, delays
 // the error by little more than the limit.
 func TestAnOperationThatCannotBeCancelled(t *testing.T) {
-	for name, c := range map[string]struct {
-		ctx  func(context.Context) (context.Context, context.CancelFunc)
-		want string
-	}{
-		"too long": {context.WithCancel, "the playbook took longer than 3s"},
-		"interrupted": {func(ctx context.Context) (context.Context, context.CancelFunc) {
-			return context.WithTimeout(ctx, time.Second)
-		}, "interrupted"},
+	for want, limit := range map[string]time.Duration{
+		"the playbook took longer than 20ms": 20 * time.Millisecond, "interrupted": time.Hour,
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := c.ctx(t.Context())
-			defer cancel()
-			release := make(chan struct{})
-			o := Options{MaxTime: 3 * time.Second}
-			_, err := bounded(ctx, &starlark.Thread{}, o, "web.star", func(func()) (string, error) {
-				<-release
-				return "late", nil
-			})
-			var mistake *Error
-			if !errors.As(err, &mistake) || err.Error() != "web.star: "+c.want {
-				t.Errorf("%s: %v", name, err)
+		ctx, interrupt := context.WithCancel(t.Context())
+		var released atomic.Bool
+		o := Options{MaxTime: limit, cancelTimeout: time.Millisecond}
+		_, err := bounded(ctx, &starlark.Thread{}, o, "web.star", func(func()) (string, error) {
+			if want == "interrupted" {
+				interrupt()
 			}
-			close(release)
+			for !released.Load() {
+				runtime.Gosched()
+			}
+			return "late", nil
 		})
+		released.Store(true)
+		interrupt()
+		var mistake *Error
+		if !errors.As(err, &mistake) || err.Error() != "web.star: "+want {
+			t.Errorf("got %v, want %s", err, want)
+		}
 	}
 }
 
 // The work after the evaluation has no limit: it may take long for a large playbook.
 func TestOnlyTheThreadIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := Options{MaxTime: time.Second}
+		o := Options{Path: "web.star", MaxTime: time.Second}
 		got, err := bounded(t.Context(), &starlark.Thread{}, o, "web.star", func(evaluated func()) (string, error) {
 			evaluated()
 			<-time.After(time.Minute)

@@ -23,7 +23,7 @@ import (
 // playbook which takes too much memory or time ends only its child. The program's
 // main must dispatch child.Eval and child.Check. The zero value is ready for use.
 type Sandbox struct {
-	MaxTime time.Duration // time limit, after which a child is killed; 0: 10 s
+	MaxTime time.Duration // of computing, after which a child is killed; 0: 10 s
 	// MaxMemory limits a child's data (RLIMIT_DATA), in bytes; 0: 512 MiB.
 	// On systems without such a limit, the child monitors its own memory.
 	MaxMemory uint64
@@ -64,21 +64,21 @@ func (s Sandbox) Evaluate(
 // ask returns the answer of a child to a question. root names the playbook in errors about the limits.
 func (s Sandbox) ask(ctx context.Context, kind child.Kind, question []byte, root string) ([]byte, error) {
 	limit, memory := cmp.Or(s.MaxTime, DefaultMaxTime), cmp.Or(s.MaxMemory, DefaultMaxMemory)
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, errTooLong)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	var out bytes.Buffer // the child builds its answer in memory, so its own limit bounds the size
 	p := limitedChild(ctx, kind, memory, limit)
 	p.Cmd.Stdin, p.Cmd.Stdout = bytes.NewReader(question), &out
 	if err := p.Start(); err != nil {
 		return nil, fmt.Errorf("cannot start the evaluation: %w", err)
 	}
+	stop := timeLimit{p.Cmd.Process.Pid, limit, maxStall}.watch(cancel)
+	defer stop()
 	if err := p.Wait(); err != nil {
 		return nil, childError(ctx, err, p.Stderr(), memory, limit, root)
 	}
 	return out.Bytes(), nil
 }
-
-var errTooLong = errors.New("too long")
 
 // childError returns why a child ended without an answer.
 func childError(ctx context.Context, err error, stderr string, memory uint64, limit time.Duration, root string) error {
@@ -88,6 +88,8 @@ func childError(ctx context.Context, err error, stderr string, memory uint64, li
 	switch {
 	case errors.Is(context.Cause(ctx), errTooLong):
 		return mistake(timeMessage("playbook", limit))
+	case errors.Is(context.Cause(ctx), errStalled):
+		return stallError("playbook", limit)
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case outOfMemory(stderr):

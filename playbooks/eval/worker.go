@@ -19,9 +19,11 @@ import (
 // idle for a while. Next waits for earlier questions; it is safe for concurrent use.
 // The zero value is ready for use; Close it when done.
 type Worker struct {
-	MaxTime   time.Duration // time limit of a question, after which the child is killed; 0: 3 s
+	MaxTime   time.Duration // of computing for a question, after which the child is killed; 0: 3 s
 	MaxMemory uint64        // limit of the child's data, in bytes; 0: 512 MiB
 	Idle      time.Duration // an idle child ends after this time; 0: 10 s
+
+	patience time.Duration // 0: maxStall
 
 	mu     sync.Mutex
 	child  *workerChild // nil if none is running
@@ -110,29 +112,20 @@ func (w *Worker) ask(q rollout.Question) (*api.Op, error) {
 		w.child = c
 	}
 	c := w.child
-	late := make(chan struct{})
-	timer := time.AfterFunc(limit, func() {
-		c.Signal(os.Kill)
-		close(late)
-	})
+	stop := timeLimit{c.Cmd.Process.Pid, limit, cmp.Or(w.patience, maxStall)}.watch(func(error) { c.Signal(os.Kill) })
 	op, answered, err := c.ask(q)
-	if !timer.Stop() {
-		<-late
-		answered = false
-	}
-	if answered {
+	late := stop()
+	if answered && late == nil {
 		c.answered++
 		return op, err
 	}
 	w.child = nil
-	select {
-	case <-late:
-		c.kill()
-		return nil, strategyError(q, timeMessage(roleOf(q), limit))
-	default:
-	}
 	ended := c.kill()
 	switch text := c.Stderr(); {
+	case errors.Is(late, errTooLong):
+		return nil, strategyError(q, timeMessage(roleOf(q), limit))
+	case errors.Is(late, errStalled):
+		return nil, fmt.Errorf("%w: %w", rollout.ErrUnavailable, stallError(roleOf(q), limit))
 	case outOfMemory(text) && c.answered > 0: // maybe because of modules of earlier questions
 		return nil, errChildEnded
 	case outOfMemory(text):

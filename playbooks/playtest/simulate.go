@@ -136,7 +136,7 @@ func (t *tester) simulate(c *call) (starlark.Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(t.ctx, t.o.MaxTime, fmt.Errorf("more than %v", t.o.MaxTime))
+	ctx, cancel := eval.WithTimeLimit(t.ctx, t.o.MaxTime)
 	defer cancel()
 	strategies := &eval.Resumer{Strategies: t.ask}
 	defer strategies.Close()
