@@ -27,16 +27,23 @@ func WatchStack(
 	return watchStack(ctx, client, stack, release, timeout, p, asReported)
 }
 
+// firstStatusTimeout is how long a shorter timeout waits for the first status, without which it has no result.
+const firstStatusTimeout = 15 * time.Second
+
 // watchStack is WatchStack for the statuses that judge makes of the engine's. It calls judge again each second.
 func watchStack(
 	ctx context.Context, client clients.Cluster, stack string, release uint64, timeout time.Duration, p *Progress,
 	judge func(*api.StackStatus, time.Time) *api.StackStatus,
 ) error {
-	if timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
-		defer cancel()
-	}
+	deadline := time.Now().Add(timeout)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	expiry := time.AfterFunc(max(timeout, firstStatusTimeout), func() {
+		if timeout > 0 {
+			cancel(context.DeadlineExceeded)
+		}
+	})
+	defer expiry.Stop()
 	statuses := make(chan *api.StackStatus)
 	ended := make(chan error, 1)
 	streaming, stop := context.WithCancel(ctx)
@@ -63,6 +70,9 @@ func watchStack(
 			if watching = ok; !ok {
 				continue
 			}
+			if reported == nil {
+				expiry.Reset(time.Until(deadline))
+			}
 			reported, last = s, judge(s, time.Now())
 			p.offer(last)
 			p.status(last)
@@ -77,8 +87,8 @@ func watchStack(
 			return nil
 		}
 	}
-	switch {
-	case errors.Is(ctx.Err(), context.DeadlineExceeded) && last != nil:
+	switch isLate := errors.Is(context.Cause(ctx), context.DeadlineExceeded); {
+	case isLate && last != nil:
 		p.end(last, false)
 		text := failureText(last,
 			fmt.Sprintf("orch: stack %s did not converge within %s:", stack, span.Format(timeout)))
@@ -86,10 +96,10 @@ func watchStack(
 			text += "\n" + followText(last)
 		}
 		return cli.Exit(1, text)
-	case errors.Is(ctx.Err(), context.Canceled):
-		return interrupted(stack, cmp.Or(release, last.GetRelease()), p.Ephemeral)
-	case ctx.Err() != nil:
+	case isLate:
 		return fmt.Errorf("the cluster reported nothing about stack %s within %s", stack, span.Format(timeout))
+	case ctx.Err() != nil:
+		return interrupted(stack, cmp.Or(release, last.GetRelease()), p.Ephemeral)
 	}
 	return <-ended
 }

@@ -1,15 +1,20 @@
 package render
 
 import (
+	"context"
+	"io"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 )
 
 func TestRolledBackListsOnlyWhatIsMissing(t *testing.T) {
@@ -98,4 +103,27 @@ func TestAMessageAloneIsNotASource(t *testing.T) {
 	var out strings.Builder
 	PrintSource(&out, &api.Source{Message: "one"})
 	require.Equal(t, "Message: \"one\"\n", out.String())
+}
+
+// waitingCluster reports a stack that never converges.
+type waitingCluster struct {
+	apiconnect.UnimplementedClusterServiceHandler
+}
+
+func (waitingCluster) WatchStack(
+	ctx context.Context, _ *connect.Request[api.WatchStackRequest], to *connect.ServerStream[api.StackStatus],
+) error {
+	svc := &api.ServiceStatus{Name: "web", State: api.ServiceWaiting, Want: 1, Reason: "no node fits"}
+	err := to.Send(&api.StackStatus{Stack: "s", Release: 1, Services: []*api.ServiceStatus{svc}})
+	<-ctx.Done()
+	return err
+}
+
+func TestATimeoutBeforeTheFirstStatusStillGivesReasons(t *testing.T) {
+	_, handler := apiconnect.NewClusterServiceHandler(waitingCluster{})
+	server := httptest.NewServer(handler)
+	defer server.Close()
+	client := apiconnect.NewClusterServiceClient(server.Client(), server.URL)
+	err := WatchStack(t.Context(), client, "s", 1, time.Nanosecond, NewProgress(io.Discard, "text"))
+	require.ErrorContains(t, err, "web: waiting, 0 of 1 ready: no node fits")
 }
