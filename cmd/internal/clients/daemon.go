@@ -104,7 +104,7 @@ func WaitForDaemon(ctx context.Context, dir string, ready func(*api.HostStatus) 
 		r, err := daemonStatus(ctx, host)
 		if errors.Is(err, errHangs) {
 			return nil, fmt.Errorf("orch's process %s on this machine hangs: it has not answered for %s; its log is %s",
-				pid, statusTimeout, DaemonLog(dir))
+				pid, socket.HangTimeout, DaemonLog(dir))
 		}
 		// The answer may still come from the process that used the folder before.
 		if err == nil && strconv.Itoa(int(r.Msg.Pid)) == pid {
@@ -128,14 +128,11 @@ func WaitForDaemon(ctx context.Context, dir string, ready func(*api.HostStatus) 
 	}
 }
 
-// statusTimeout is how long a daemon may take to return its status, which it knows without any request of its own.
-const statusTimeout = 5 * time.Second
-
 var errHangs = errors.New("the daemon hangs")
 
 // daemonStatus returns the daemon's status, or errHangs if it accepts the request and doesn't answer.
 func daemonStatus(ctx context.Context, host Host) (*connect.Response[api.HostStatus], error) {
-	within, cancel := context.WithTimeout(ctx, statusTimeout)
+	within, cancel := context.WithTimeout(ctx, socket.HangTimeout)
 	defer cancel()
 	r, err := host.Status(within, connect.NewRequest(&api.HostStatusRequest{}))
 	if err != nil && ctx.Err() == nil && within.Err() != nil {

@@ -23,17 +23,19 @@ func Dial(ctx context.Context, dir string) (net.Conn, error) {
 	return unixsocket.Dial(ctx, "unix", dir, Name)
 }
 
-// pingTimeout is how long a connection may be silent before it is pinged, and how
-// long the daemon may take to answer: a process that hangs still accepts
-// connections.
-const pingTimeout = 3 * time.Second
+// HangTimeout is how long the daemon may take to answer a ping or a request for its status: a process that hangs still
+// accepts connections. An overloaded host delays either side for seconds, and commands must still work there.
+const HangTimeout = 15 * time.Second
+
+// pingAfter is how long a connection may be silent before it is pinged.
+const pingAfter = 3 * time.Second
 
 // Client returns a client for HTTP/2 without TLS.
 func Client(dial func(context.Context) (net.Conn, error)) *http.Client {
 	t := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		Protocols:   new(http.Protocols),
-		HTTP2:       &http.HTTP2Config{SendPingTimeout: pingTimeout, PingTimeout: pingTimeout},
+		HTTP2:       &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: HangTimeout},
 	}
 	t.Protocols.SetUnencryptedHTTP2(true)
 	return &http.Client{Transport: t}
