@@ -72,11 +72,11 @@ func TestCheck(t *testing.T) {
 }
 
 func TestCheckEndlessLoop(t *testing.T) {
-	got := checkTexts(t, time.Second, nil, map[string]string{
+	got := checkTexts(t, 100*time.Millisecond, nil, map[string]string{
 		"web.star": "x = [len(\"a\" * 100000) for _ in range(1 << 40)]",
 	})
 	// On a slow machine, the process is killed before it says where it was.
-	if !regexp.MustCompile(`^web\.star(:1:\d+)?: error: the playbook took longer than \ds$`).MatchString(got) {
+	if !regexp.MustCompile(`^web\.star(:1:\d+)?: error: the playbook took longer than [\d.]+m?s$`).MatchString(got) {
 		t.Errorf("got %q", got)
 	}
 }

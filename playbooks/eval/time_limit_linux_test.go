@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.starlark.net/starlark"
+	"golang.org/x/sys/unix"
 
 	"orch/engine/control/rollout"
 )
@@ -18,6 +19,10 @@ func stopChild(t *testing.T, w *Worker) rollout.Question {
 	_, err := w.Next(q)
 	require.NoError(t, err)
 	w.child.Signal(syscall.SIGSTOP)
+	for err = unix.EINTR; err == unix.EINTR; {
+		err = unix.Waitid(unix.P_PID, w.pid(), new(unix.Siginfo), unix.WSTOPPED|unix.WNOWAIT, nil)
+	}
+	require.NoError(t, err)
 	return q
 }
 
@@ -39,7 +44,7 @@ func TestAStalledChildIsNotTheFaultOfItsStrategy(t *testing.T) {
 	w.MaxTime, w.patience = 100*time.Millisecond, time.Millisecond
 
 	_, err := w.Next(q)
-	require.ErrorIs(t, err, rollout.ErrUnavailable)
+	require.ErrorIs(t, err, rollout.ErrUnasked)
 	require.ErrorIs(t, err, errStalled)
 
 	w.MaxTime, w.patience = 0, 0

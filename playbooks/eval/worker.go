@@ -125,7 +125,7 @@ func (w *Worker) ask(q rollout.Question) (*api.Op, error) {
 	case errors.Is(late, errTooLong):
 		return nil, strategyError(q, timeMessage(roleOf(q), limit))
 	case errors.Is(late, errStalled):
-		return nil, fmt.Errorf("%w: %w", rollout.ErrUnavailable, stallError(roleOf(q), limit))
+		return nil, fmt.Errorf("%w: %w", rollout.ErrUnasked, stallError(roleOf(q), limit))
 	case outOfMemory(text) && c.answered > 0: // maybe because of modules of earlier questions
 		return nil, errChildEnded
 	case outOfMemory(text):

@@ -41,9 +41,9 @@ var ErrPending = errors.New("the strategy is being asked")
 // ErrUnavailable means that the strategy couldn't be asked, and isn't to blame: ask again.
 var ErrUnavailable = errors.New("cannot ask the strategy")
 
-// ErrUnasked is an ErrUnavailable of an engine that couldn't even start to ask: the strategy isn't
-// to blame, however often that happens.
-var ErrUnasked = fmt.Errorf("%w: the engine can't start its process", ErrUnavailable)
+// ErrUnasked is an ErrUnavailable of an engine whose host didn't let the strategy's process start or
+// compute: the strategy isn't to blame, however often that happens.
+var ErrUnasked = fmt.Errorf("%w: the engine can't run its process", ErrUnavailable)
 
 // Prober runs probes. The sample of a key never changes once it is known; nil: it is pending, ask
 // again once notified.
