@@ -230,6 +230,10 @@ func (p *planner) place(followed state.Followed) {
 
 // move lets a task leave its node if another one was found for it and its service can spare it now.
 func (p *planner) move(pl planned, m reconcile.Move, d schedule.Decision) {
+	if p.overtaken(m.Task, d.Node) != nil { // the next pass decides again
+		p.homeless(pl.svc)
+		return
+	}
 	var reason *api.Phrase
 	if d.Node == "" {
 		p.homeless(pl.svc)
