@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"time"
 
 	"orch/agent/task"
 	"orch/engine/api"
@@ -15,6 +16,9 @@ import (
 
 // ErrAbsent means that a volume isn't on this node.
 var ErrAbsent = errors.New("it is not on this node")
+
+// openTimeout is how long Folder waits for a disk. Unlike a scan, its callers don't try again.
+const openTimeout = time.Minute
 
 // Folder returns the folder on this host of a row's generation. Folders and external volumes have only one. It fails
 // if orch can't read the folder, and with ErrAbsent if there is none, or if the row's data is gone from it.
@@ -31,7 +35,9 @@ func (k *Keeper) folder(ctx context.Context, row *api.Volume, generation uint64)
 	if err != nil {
 		return "", err
 	}
-	h, err := k.examine(ctx, s, row, v)
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	h, err := k.examineUntil(ctx, s, row, v)
 	own := row.NodeId == k.cfg.NodeID && (generation == row.Generation || !volumeorders.IsManaged(row))
 	switch {
 	case err != nil:

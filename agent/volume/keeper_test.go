@@ -404,3 +404,14 @@ func TestAFolderThatCannotBeCopiedIsRefused(t *testing.T) {
 		}
 	})
 }
+
+// A backup or a move fails if it gets no folder, and has often made the disk busy itself.
+func TestAFolderOnABusyDiskIsAwaited(t *testing.T) {
+	bubble(t, func(r *rig) {
+		release, err := r.k.Occupy(r.Context(), r.create(task.Volume{ID: "s/db"}))
+		r.check(err)
+		time.AfterFunc(30*time.Second, release)
+		_, err = r.k.Folder(r.Context(), row("s/db"), 0)
+		r.check(err)
+	})
+}

@@ -145,6 +145,13 @@ func folderOf(ctx context.Context, s *store, row *api.Volume) (*task.Volume, err
 // examine returns what the node holds of a row, whose volume v may be nil. The result is zero if that is absent. It has
 // no mark if the folder can't be read; unless only the permission is lacking, the error says why.
 func (k *Keeper) examine(ctx context.Context, s *store, row *api.Volume, v *task.Volume) (holding, error) {
+	ctx, cancel := context.WithTimeout(ctx, folderTimeout)
+	defer cancel()
+	return k.examineUntil(ctx, s, row, v)
+}
+
+// examineUntil is like examine, and waits for the folder until ctx ends.
+func (k *Keeper) examineUntil(ctx context.Context, s *store, row *api.Volume, v *task.Volume) (holding, error) {
 	if v == nil {
 		return holding{}, nil
 	}
@@ -162,8 +169,6 @@ func (k *Keeper) examine(ctx context.Context, s *store, row *api.Volume, v *task
 		empty bool
 		err   error
 	}
-	ctx, cancel := context.WithTimeout(ctx, folderTimeout)
-	defer cancel()
 	m, err := read(ctx, k, "folder "+v.Folder, func() (m marked) {
 		m.mark, m.empty, m.err = Mark(v.Folder)
 		return m
