@@ -10,9 +10,10 @@ import (
 // there later, or on another host. All other errors are attributed to the task's
 // version, that is its image, command or settings.
 var hostFaults = []string{
-	// Docker or containerd is unavailable or restarting.
+	// Docker, containerd or systemd is unavailable or restarting.
 	"cannot connect to the docker daemon",
 	"docker does not answer",
+	"systemd does not answer",
 	"containerd.sock",
 	"ttrpc: closed",
 	"transport is closing",

@@ -21,6 +21,7 @@ func TestHostFault(t *testing.T) {
 		`write /var/lib/docker/tmp/GetImageBlob123: no space left on device`,
 		`failed to register layer: Error processing tar file(exit status 1): write /x: no space left on device`,
 		`Address already in use`,
+		`systemd does not answer within 25s`,
 		`driver failed programming external connectivity on endpoint x: ` +
 			`Bind for 0.0.0.0:80 failed: port is already allocated`,
 	}

@@ -34,6 +34,9 @@ func enterScope(l *launch) (cgroup string, err error) {
 	defer cancel()
 	name := scopeName(l.TaskID, os.Getpid())
 	if err := startScope(ctx, name, l); err != nil {
+		if ctx.Err() != nil { // task.HostFault knows this text
+			return "", fmt.Errorf("systemd does not answer within %s", scopeTimeout)
+		}
 		return "", fmt.Errorf("systemd did not start unit %s: %w", name, err)
 	}
 	own, err := os.ReadFile("/proc/self/cgroup")
@@ -84,7 +87,7 @@ func startScope(ctx context.Context, name string, l *launch) error {
 		}
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("no response within %s", scopeTimeout)
+		return ctx.Err()
 	}
 }
 
