@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"orch/agent/task"
+	"orch/engine/api"
 )
 
 // killed is the exit code of a command that got a SIGKILL.
@@ -34,7 +35,7 @@ func (w *Worker) Enter(ctx context.Context, id string, c *task.Command) (exit in
 	a.awaitThaw(ctx)
 	exit, err = a.runtime.Exec(ctx, id, c)
 	if exit == killed && err == nil { // perhaps because the task has ended
-		late := time.NewTimer(endWithin)
+		late := time.NewTimer(a.endsWithin())
 		defer late.Stop()
 		select {
 		case <-ctx.Done():
@@ -45,6 +46,17 @@ func (w *Worker) Enter(ctx context.Context, id string, c *task.Command) (exit in
 		return killed, task.ErrEnded
 	}
 	return exit, err
+}
+
+// endsWithin returns how long the end of the task may follow that of a command inside it. If the task is being stopped,
+// its end is certain, and a busy host may take long to notice it.
+func (a *actor) endsWithin() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.k.Desired == api.TaskDesired_TASK_DESIRED_STOP && a.k.Drained {
+		return startWithin
+	}
+	return endWithin
 }
 
 // Attach connects an operator with the streams that the task's own program has, until ctx ends or the operator
@@ -68,7 +80,7 @@ func (w *Worker) Attach(ctx context.Context, id string, c *task.Command) (exit i
 	}
 	patience := startWithin // without a terminal, only the end of the task closes its streams
 	if a.t.Spec.Tty {
-		patience = endWithin
+		patience = a.endsWithin()
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

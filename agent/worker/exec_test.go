@@ -3,9 +3,13 @@ package worker_test
 import (
 	"context"
 	"errors"
+	"io"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"orch/agent/task"
 	"orch/engine/api"
 )
 
@@ -46,5 +50,21 @@ func TestExec(t *testing.T) {
 		if _, _, err := r.w.Exec(r.Context(), "a", []string{"echo", "hello"}); err == nil {
 			t.Error("it ran in a task that ended")
 		}
+	})
+}
+
+// A busy host may take a while to notice that the task that it has stopped has ended.
+func TestACommandEndsWithATaskThatIsStopped(t *testing.T) {
+	bubble(t, func(r *rig) {
+		killed := &task.Command{Argv: []string{"killed", ""}, Stdout: io.Discard}
+		r.assign(true, as("a"))
+		exit, err := r.w.Enter(r.Context(), "a", killed)
+		require.NoError(t, err)
+		require.Equal(t, 137, exit)
+
+		r.rt.grace = 5 * time.Second
+		r.assign(true, as("a", func(a *api.Assignment) { a.Desired, a.Drained = stop, true }))
+		_, err = r.w.Enter(r.Context(), "a", killed)
+		require.ErrorIs(t, err, task.ErrEnded)
 	})
 }

@@ -248,6 +248,8 @@ func (f *fake) Exec(ctx context.Context, id string, c *task.Command) (int, error
 		return 0, nil
 	case "exit":
 		return 3, nil
+	case "killed":
+		return 137, nil
 	case "hang":
 		<-ctx.Done()
 		return -1, ctx.Err()
