@@ -70,10 +70,10 @@ func watchStack(
 			if watching = ok; !ok {
 				continue
 			}
-			if reported == nil {
+			isFirst := reported == nil
+			if reported, last = s, judge(s, time.Now()); isFirst && !last.Converged {
 				expiry.Reset(time.Until(deadline))
 			}
-			reported, last = s, judge(s, time.Now())
 			p.offer(last)
 			p.status(last)
 		}
@@ -97,7 +97,8 @@ func watchStack(
 		}
 		return cli.Exit(1, text)
 	case isLate:
-		return fmt.Errorf("the cluster reported nothing about stack %s within %s", stack, span.Format(timeout))
+		return fmt.Errorf("the cluster reported nothing about stack %s within %s",
+			stack, span.Format(max(timeout, firstStatusTimeout)))
 	case ctx.Err() != nil:
 		return interrupted(stack, cmp.Or(release, last.GetRelease()), p.Ephemeral)
 	}
