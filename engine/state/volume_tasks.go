@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"time"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -102,10 +103,13 @@ func Latest(tasks []*api.Task) (latest *api.Task) {
 }
 
 // wasCreatedBeside reports whether t was created and ended after another task had started, as in a start-first update.
+// If the times are equal, the task of another version is the later one.
 func wasCreatedBeside(t, other *api.Task) bool {
 	start := other.Status.GetStartedAt()
-	return start != nil && t.CreatedAt.AsTime().After(start.AsTime()) &&
-		t.Status.GetStateSince().AsTime().After(start.AsTime())
+	isLater := func(at time.Time) bool {
+		return at.After(start.AsTime()) || at.Equal(start.AsTime()) && t.Version != other.Version
+	}
+	return start != nil && isLater(t.CreatedAt.AsTime()) && isLater(t.Status.GetStateSince().AsTime())
 }
 
 // Halting returns a row that a task mounts on its node, and whose operation lets no task run on it now; or nil.
