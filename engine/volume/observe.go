@@ -152,6 +152,9 @@ func (e *edit) isNeedless(row *api.Volume, h *api.HostVolume) bool {
 	}
 	switch e.view.DeclarationOf(row) {
 	case state.Undeclared:
+		if row.Missing && len(e.view.Mounters(row)) > 0 { // a rollback must not start without the data
+			return false
+		}
 		return !row.Exists || row.Empty || row.PerNode && row.Kind != api.VolumeManaged
 	case state.Pinned:
 		// While its node still lists a former volume that is gone, placement would offer that again and again.

@@ -31,6 +31,8 @@ type Oracle struct {
 	readsHost map[string]bool
 	// placedUnder has the playbook of each task's version at the time when the task got its node.
 	placedUnder map[string]*api.StackSpec
+	// chosenBySpare has the ids of volumes and nodes, joined, where a task was placed that needn't take unused data.
+	chosenBySpare map[string]bool
 	// unplanned is set once mounts have changed while a volume had several copies. Whether services can share those is
 	// for a plan to refuse, and these tests make none.
 	unplanned bool
@@ -68,7 +70,7 @@ type history struct {
 func NewOracle(w *simulate.World) *Oracle {
 	o := &Oracle{
 		world: w, copies: map[*simulate.Copy]*history{}, rejoined: map[string]bool{}, readsHost: map[string]bool{},
-		placedUnder: map[string]*api.StackSpec{},
+		placedUnder: map[string]*api.StackSpec{}, chosenBySpare: map[string]bool{},
 	}
 	w.Witness = o
 	return o
@@ -262,7 +264,7 @@ func (o *Oracle) isDue(t *api.Task, d *dataset) bool {
 				v.Node(other.NodeId).GetName() == d.copy.Host &&
 				spec.Mounts(v.Version(other.ServiceId, other.Version).GetTask(), d.id[strings.Index(d.id, "/")+1:])
 		}
-		return !slices.ContainsFunc(v.Tasks(), isTaken) &&
+		return !slices.ContainsFunc(v.Tasks(), isTaken) && !o.chosenBySpare[d.id+t.NodeId] &&
 			v.Service(t.ServiceId).GetSpec().GetReplicas() < 2 && strings.HasSuffix(t.SlotId, ".1")
 	}
 	return !slices.ContainsFunc(d.slots, func(slot string) bool {
@@ -341,6 +343,9 @@ func (o *Oracle) Reported(host string, r *api.VolumeReport) {
 		for _, h := range r.Held {
 			if d.copy.Host == host && h.Place == d.copy.Name && !h.Unowned {
 				d.known, d.seenEmpty = d.known || !h.Empty, d.seenEmpty || h.Empty
+				// The cluster forgets a folder that nothing uses and that it only knows as empty.
+				isUnused := !slices.ContainsFunc(d.slots, o.isDeclared)
+				d.optional = d.optional || d.copy.ID == "" && h.Empty && !d.known && isUnused
 			}
 		}
 	}

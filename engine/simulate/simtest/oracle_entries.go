@@ -10,6 +10,17 @@ import (
 	"orch/engine/state"
 )
 
+// placed notes that a task has got its node. Others may join the copy that a further replica begins there.
+func (o *Oracle) placed(t *api.Task) {
+	o.placedUnder[t.Id] = o.playbookOf(t)
+	if slot, _ := state.TwinOf(t.SlotId); !isOfNode(slot) && !strings.HasSuffix(slot, ".1") {
+		v := o.world.State.View()
+		for _, d := range v.TaskData(t) {
+			o.chosenBySpare[api.VolumeID(v.Service(t.ServiceId).GetStack(), d.Name)+t.NodeId] = true
+		}
+	}
+}
+
 // Committed takes note of an entry. isAsked reports whether the change of a row is what an operator has asked for.
 func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool) {
 	rewinds := false
@@ -19,7 +30,7 @@ func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool)
 		}
 		was, _ := d.Before.(*api.Task)
 		if t, _ := d.After.(*api.Task); t.GetNodeId() != "" && was.GetNodeId() == "" {
-			o.placedUnder[t.Id] = o.playbookOf(t)
+			o.placed(t)
 		}
 		svc, _ := d.After.(*api.Service)
 		if svc.GetRemoved() || svc.GetStableVersion() != "" && svc.Version != svc.StableVersion {

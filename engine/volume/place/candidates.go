@@ -59,10 +59,9 @@ func (l *Ledger) inherited(h *Home, n *need, s *survey, version string) {
 }
 
 // mayHaveFilled reports whether a row that was empty when its node last looked may have data by now: a task has
-// started on it, or the node can't say.
+// started on it, or the node can't say. A removed node only leaves the rows that were in use or had data.
 func (l *Ledger) mayHaveFilled(row *api.Volume) bool {
-	n := l.view.Node(row.NodeId)
-	return n != nil && row.Exists && (n.Status != api.NodeUp || l.wasStartedOn(row))
+	return row.Exists && (l.view.Node(row.NodeId).GetStatus() != api.NodeUp || l.wasStartedOn(row))
 }
 
 // wasStartedOn reports whether a task that is still known has run on a row.
