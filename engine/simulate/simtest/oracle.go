@@ -64,6 +64,8 @@ type history struct {
 	givenUp   bool      // an operator has replaced, removed or abandoned it
 	purged    bool      // an operator has asked for that
 	moved     bool      // tasks have gone on with another copy
+	untouched bool      // a move has made it, and no task has started on it
+	ofNode    bool      // an operator has chosen another copy for all but global services
 }
 
 // NewOracle returns an oracle that is the witness of a world. Pass it each entry with Committed.
@@ -113,7 +115,7 @@ func (o *Oracle) Started(t *api.Task, uses []simulate.Use) {
 		o.checkOthers(t, u)
 		o.checkData(t, u)
 		h := o.history(u.Copy)
-		h.used, h.spareFrom = h.used || len(u.Copy.Writes) > 0, o.world.Now
+		h.used, h.spareFrom, h.untouched = h.used || len(u.Copy.Writes) > 0, o.world.Now, false
 	}
 }
 
@@ -354,7 +356,7 @@ func (o *Oracle) Reported(host string, r *api.VolumeReport) {
 // Erasing implements simulate.Witness.
 func (o *Oracle) Erasing(c *simulate.Copy) {
 	h := o.history(c)
-	if !h.used || len(c.Writes) == 0 {
+	if !h.used || len(c.Writes) == 0 || h.untouched && h.givenUp { // its node only hears that the move is over
 		return
 	}
 	if c.ID == "" {

@@ -132,7 +132,7 @@ func (o *Oracle) moved(from, to *api.Volume) {
 			o.failf("the move of %s to %s has lost some of its %d writes", where(old), to.NodeName, len(d.writes))
 		}
 		o.history(old).moved, o.history(old).spareFrom = true, o.world.Now
-		o.history(d.copy).used = len(d.copy.Writes) > 0
+		o.history(d.copy).used, o.history(d.copy).untouched = len(d.copy.Writes) > 0, d.copy != old
 	}
 }
 
@@ -183,6 +183,7 @@ func (o *Oracle) leaveToNode(row *api.Volume) {
 	for _, d := range o.sets {
 		if d.copy.Host == row.NodeName && d.copy.Name == NameOnDisk(row) {
 			d.slots = slices.DeleteFunc(d.slots, func(slot string) bool { return !isOfNode(slot) })
+			o.history(d.copy).ofNode = true
 		}
 	}
 }

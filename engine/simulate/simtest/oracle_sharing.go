@@ -27,6 +27,7 @@ func (o *Oracle) checkOthers(t *api.Task, u simulate.Use) {
 		for _, other := range uses {
 			switch {
 			case id == t.Id || other.ID != u.ID || o.history(other.Copy).givenUp || IsTemporary(u.ID):
+			case slot == t.SlotId && other.Copy != u.Copy && o.history(other.Copy).ofNode && !isOfNode(slot):
 			case isSurge && other.Shared && other.Copy == u.Copy: // the release in progress lets both versions write
 			case (slot == t.SlotId || isNew && other.Copy == u.Copy && succeeds) &&
 				!u.ReadOnly && !other.ReadOnly && !(u.Shared && other.Copy == u.Copy):
