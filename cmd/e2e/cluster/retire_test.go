@@ -32,6 +32,7 @@ func TestRetireFromALaptop(t *testing.T) {
 	before := f.tasks("n2")
 	e2e.Says(t, f.on("laptop", "node", "rm", "n1", "--context", "ann"), "no engine may fail", "Removed node n1.")
 	f.left("n1")
+	f.refused("n1", "no cluster runs here", "ps") // and not that orch died
 	f.on("laptop", "node", "label", "n2", "last=yes", "--context", "ann")
 	f.same("retired", before, f.tasks("n2"))
 	f.doctor("n2").Healed()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"orch/agent/dataplane"
+	"orch/cmd/internal/socket"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 	"orch/internal/wake"
@@ -19,7 +20,7 @@ func (d *Daemon) Left(err error) error {
 	if !errors.Is(err, errLeft) {
 		return err
 	}
-	return Forget(d.folder, d.log)
+	return errors.Join(Forget(d.folder, d.log), socket.Remove(d.folder.Dir))
 }
 
 // removeTimeout is how long the processes of the data plane may take to end before they are killed.

@@ -140,13 +140,5 @@ func WaitDaemonExit(ctx context.Context, dir string) error {
 	if cli.WaitUntil(ctx, 20*time.Millisecond, func() bool { return !clients.DaemonRunning(dir) }) != nil {
 		return errors.New("the cluster's process does not exit")
 	}
-	return removeSocket(dir)
-}
-
-// removeSocket removes the socket of this machine's daemon. A socket without a daemon means that it died.
-func removeSocket(dir string) error {
-	if err := os.Remove(filepath.Join(dir, socket.Name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("cannot remove the socket: %w", err)
-	}
-	return nil
+	return socket.Remove(dir)
 }

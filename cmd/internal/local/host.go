@@ -19,6 +19,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/socket"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 )
@@ -198,7 +199,7 @@ func (h *Host) waitBare(ctx context.Context) error {
 	if err := cli.WaitUntil(ctx, 20*time.Millisecond, h.Bare); err != nil {
 		return err
 	}
-	return removeSocket(h.Folder().Dir)
+	return socket.Remove(h.Folder().Dir)
 }
 
 // allStopped reports whether every stack is stopped.

@@ -4,8 +4,12 @@ package socket
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"time"
 
 	"orch/internal/unixsocket"
@@ -17,6 +21,14 @@ const Name = "orch.sock"
 
 // Listen creates the socket. The caller must have locked the folder.
 func Listen(dir string) (net.Listener, error) { return unixsocket.Listen("unix", dir, Name) }
+
+// Remove removes the socket of a daemon that has no tasks left. A socket without a daemon means that it died.
+func Remove(dir string) error {
+	if err := os.Remove(filepath.Join(dir, Name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("cannot remove the socket: %w", err)
+	}
+	return nil
+}
 
 // Dial connects to the daemon of a data folder.
 func Dial(ctx context.Context, dir string) (net.Conn, error) {
