@@ -181,9 +181,13 @@ func (s *Server) DeleteNode(
 // mayRetire returns an error unless a node that is up can be removed without stopping a task or losing a vote.
 func (s *Server) mayRetire(v state.View, n *api.Node) error {
 	if n.Availability != api.NodeDrain || slices.ContainsFunc(v.TasksOn(n.Id), state.Live) {
+		problem := "is up and not drained"
+		if n.Availability == api.NodeDrain {
+			problem = "is being drained, but still has tasks"
+		}
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"node %q is up and not drained: run `orch node drain %[1]s --volumes --wait` first; --force removes it "+
-				"immediately and stops its tasks", n.Name))
+			"node %q %s: run `orch node drain %[1]s --volumes --wait` first; --force removes it "+
+				"immediately and stops its tasks", n.Name, problem))
 	}
 	if id := sleeperOn(v, n); id != "" {
 		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
