@@ -191,8 +191,9 @@ func TestPostgresRecipes(t *testing.T) {
 	healed()
 
 	p.refuses("is the primary", "exec", "shop/db.2", "sh", "/opt/orch/choose.sh")
+	p.refuses("without the commits since then", "exec", "shop/db.2", "sh", "/opt/orch/choose.sh", "previous")
 	for _, want := range []int{3, 7} { // the restored data, and back
-		p.orch("exec", "shop/db.2", "sh", "/opt/orch/choose.sh", "previous")
+		p.orch("exec", "shop/db.2", "sh", "/opt/orch/choose.sh", "previous", "--yes")
 		sum(want)
 		healed()
 	}

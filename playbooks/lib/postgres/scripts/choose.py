@@ -37,15 +37,24 @@ def choose(etcd):
         time.sleep(1)
 
 
+def choose_previous(is_confirmed):
+    name = volume.last_set_aside() or sys.exit("This member has no previous data: try another one.")
+    if (version := volume.read(f"previous/{name}/PG_VERSION")) != os.environ["PG_MAJOR"]:
+        sys.exit(f"The previous data is from PostgreSQL {version}, which this version can't read.")
+    moment = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(volume.set_aside_at(name)))
+    if not is_confirmed:
+        sys.exit(f"Nothing was chosen. All members would return to the data that this one set aside at {moment}, "
+                 "without the commits since then. To do that, add --yes.")
+    volume.write("chosen", name)
+    print(f"All members will now return to the data that this one set aside at {moment}. "
+          "The same command reverses that, without what is committed meanwhile.")
+
+
 def main(arguments):
-    if arguments == ["previous"]:
-        name = volume.last_set_aside() or sys.exit("This member has no previous data: try another one.")
-        if (version := volume.read(f"previous/{name}/PG_VERSION")) != os.environ["PG_MAJOR"]:
-            sys.exit(f"The previous data is from PostgreSQL {version}, which this version can't read.")
-        volume.write("chosen", name)
-        print("All members will now return to the previous data of this one. The same command reverses that.")
+    if arguments in (["previous"], ["previous", "--yes"]):
+        choose_previous("--yes" in arguments)
     elif arguments:
-        sys.exit("Usage: choose.sh [previous]")
+        sys.exit("Usage: choose.sh [previous [--yes]]")
     elif not volume.has_data():
         sys.exit("This member has no data: choose another one.")
     else:

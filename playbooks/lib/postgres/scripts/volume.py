@@ -105,7 +105,11 @@ def forget_generation(record, **more):
 def last_set_aside():
     """Returns the id of the generation whose data was set aside last, or None."""
     names = [path.split("/")[0] for path in glob.glob("*/global/pg_control", root_dir=PREVIOUS)]
-    return max(set(names) - {"incomplete"}, key=lambda name: os.stat(f"{PREVIOUS}/{name}").st_mtime, default=None)
+    return max(set(names) - {"incomplete"}, key=set_aside_at, default=None)
+
+
+def set_aside_at(name):
+    return os.stat(f"{PREVIOUS}/{name}").st_mtime
 
 
 def return_to_chosen(record):
