@@ -35,7 +35,7 @@ func (w *Worker) Enter(ctx context.Context, id string, c *task.Command) (exit in
 	a.awaitThaw(ctx)
 	exit, err = a.runtime.Exec(ctx, id, c)
 	if exit == killed && err == nil { // perhaps because the task has ended
-		late := time.NewTimer(a.endsWithin())
+		late := time.NewTimer(a.exitTimeout())
 		defer late.Stop()
 		select {
 		case <-ctx.Done():
@@ -48,9 +48,9 @@ func (w *Worker) Enter(ctx context.Context, id string, c *task.Command) (exit in
 	return exit, err
 }
 
-// endsWithin returns how long the end of the task may follow that of a command inside it. If the task is being stopped,
-// its end is certain, and a busy host may take long to notice it.
-func (a *actor) endsWithin() time.Duration {
+// exitTimeout returns how long to wait for the task to exit once a command inside it has ended. If the task is being
+// stopped, its exit is certain, but a busy host may take long to notice it.
+func (a *actor) exitTimeout() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.k.Desired == api.TaskDesired_TASK_DESIRED_STOP && a.k.Drained {
@@ -80,7 +80,7 @@ func (w *Worker) Attach(ctx context.Context, id string, c *task.Command) (exit i
 	}
 	patience := startWithin // without a terminal, only the end of the task closes its streams
 	if a.t.Spec.Tty {
-		patience = a.endsWithin()
+		patience = a.exitTimeout()
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
