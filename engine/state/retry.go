@@ -79,7 +79,7 @@ func (w *writer) retryTasks(r *api.Release, svc *api.Service) {
 		(isFromPlaybook(r) || policy.GetCondition() != api.RestartNone && policy.GetMaxAttempts() == 0)
 	var changed []*api.Task
 	for _, tasks := range w.SlotTasks(svc.Id) {
-		switch latest := Latest(tasks); {
+		switch latest := latestIn(w.set, tasks); {
 		case mayRestart && hasFailed(latest):
 			for _, old := range slices.DeleteFunc(slices.Clone(tasks), Live) {
 				t := shallow(old)

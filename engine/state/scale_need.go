@@ -57,7 +57,7 @@ func (v View) isDone(svc *api.Service) bool {
 	}
 	done := 0
 	for slot, tasks := range v.SlotTasks(svc.Id) {
-		switch t := Latest(tasks); {
+		switch t := latestIn(v.Cluster().GetVersion(), tasks); {
 		case slot.Removed:
 		case t.GetStatus().GetState() != api.TaskState_TASK_STATE_COMPLETE || t.Version != svc.Version:
 			return false

@@ -91,9 +91,16 @@ func Runs(t *api.Task) bool {
 
 // Latest returns the one of a slot's tasks, oldest first, that had its turn last, or nil. That is the newest one,
 // except for tasks that operations have prepared: they may never start, or start after newer ones have ended.
-func Latest(tasks []*api.Task) (latest *api.Task) {
+func Latest(tasks []*api.Task) *api.Task { return latestIn(CommandSet, tasks) }
+
+// ordersSuccessors is the command set since which a task that ended beside a prepared one is the later of the two.
+const ordersSuccessors = 12
+
+// latestIn is Latest as a command set has it. Whatever Apply depends on must use this.
+func latestIn(set uint32, tasks []*api.Task) (latest *api.Task) {
 	for _, t := range tasks {
-		overtakes := latest.GetOperation() != "" && !Live(t) && !wasCreatedBeside(t, latest) &&
+		overtakes := latest.GetOperation() != "" && !Live(t) &&
+			(set < ordersSuccessors || !wasCreatedBeside(t, latest)) &&
 			(Live(latest) || latest.Status.GetStateSince().AsTime().After(t.Status.GetStateSince().AsTime()))
 		if !IsStandby(t) && !overtakes {
 			latest = t

@@ -1,4 +1,4 @@
-package state_test
+package state
 
 import (
 	"testing"
@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/state"
 )
 
 // If the failed task of a new version weren't the latest, its successors would start without a pause.
@@ -21,7 +20,8 @@ func TestANewVersionIsLaterThanAPreparedTaskOfTheSameMoment(t *testing.T) {
 		Version: "v2", CreatedAt: now,
 		Status: &api.TaskStatus{State: api.TaskState_TASK_STATE_FAILED, StateSince: now},
 	}
-	require.Same(t, failed, state.Latest([]*api.Task{prepared, failed}))
+	require.Same(t, failed, Latest([]*api.Task{prepared, failed}))
+	require.Same(t, prepared, latestIn(11, []*api.Task{prepared, failed}), "the log of 0.1.0 must replay as it was")
 	failed.Version = "v1"
-	require.Same(t, prepared, state.Latest([]*api.Task{prepared, failed}))
+	require.Same(t, prepared, Latest([]*api.Task{prepared, failed}))
 }
