@@ -180,6 +180,7 @@ func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 	if found == nil {
 		return
 	}
+	delete(o.chosenBySpare, u.ID+t.NodeId) // those that join it now find this data
 	o.history(c).givenUp, o.history(c).moved = false, false
 	if o.isPerNode(t, u.ID) { // a later service with the name of a removed one may succeed any of several
 		found.slots = slices.DeleteFunc(found.slots, func(slot string) bool {
@@ -346,7 +347,8 @@ func (o *Oracle) Reported(host string, r *api.VolumeReport) {
 			if d.copy.Host == host && h.Place == d.copy.Name && !h.Unowned {
 				d.known, d.seenEmpty = d.known || !h.Empty, d.seenEmpty || h.Empty
 				// The cluster forgets a folder that nothing uses and that it only knows as empty.
-				isUnused := !slices.ContainsFunc(d.slots, o.isDeclared)
+				isUnused := !slices.ContainsFunc(d.slots, o.isDeclared) &&
+					o.world.State.View().DeclarationOf(&api.Volume{Id: d.id}) != state.Pinned
 				d.optional = d.optional || d.copy.ID == "" && h.Empty && !d.known && isUnused
 			}
 		}
