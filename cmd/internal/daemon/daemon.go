@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -64,7 +65,8 @@ type Daemon struct {
 	noEngine     wake.Signal   // starts the agent without waiting for the engine, whose log is damaged
 	ready        chan struct{} // closed when the engine or, on a worker, the agent runs
 	readyOnce    sync.Once
-	damaged      chan error // see Damaged
+	damaged      chan error  // see Damaged
+	leftTasks    atomic.Bool // the host has left its cluster, and some tasks haven't stopped
 
 	mu        sync.Mutex
 	cancel    context.CancelCauseFunc // ends Run

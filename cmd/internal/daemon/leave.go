@@ -20,7 +20,10 @@ func (d *Daemon) Left(err error) error {
 	if !errors.Is(err, errLeft) {
 		return err
 	}
-	return errors.Join(Forget(d.folder, d.log), socket.Remove(d.folder.Dir))
+	if err := Forget(d.folder, d.log); err != nil || d.leftTasks.Load() {
+		return err
+	}
+	return socket.Remove(d.folder.Dir)
 }
 
 // removeTimeout is how long the processes of the data plane may take to end before they are killed.
@@ -102,6 +105,7 @@ func (d *Daemon) evict() error {
 	defer cancel()
 	for a.Evict(ctx); !a.Bare(); {
 		if !wake.Sleep(ctx, 20*time.Millisecond) {
+			d.leftTasks.Store(true)
 			d.log.Error("leaving the cluster, although not all tasks have stopped")
 			return fmt.Errorf("this host has left its cluster, but not all of its tasks have stopped within %s: "+
 				"`docker ps --filter label=orch.cluster` and `pgrep -a orch-shim` list them", leaveTimeout)
