@@ -18,7 +18,9 @@ func TestMain(m *testing.M) {
 		"fail": func(args []string) error { return errors.New(args[0] + strings.Repeat("\nmore", headSize)) },
 		"kill": func([]string) error { return syscall.Kill(os.Getpid(), syscall.SIGKILL) },
 		"detach": func(args []string) error {
-			return Detach(args, func(own []string, _ func()) error { return fmt.Errorf("%s in %s", own, os.Args[1:]) })
+			return Detach(args, func(own []string, _ func() bool) error {
+				return fmt.Errorf("%s in %s", own, os.Args[1:])
+			})
 		},
 		"replace": func(args []string) error {
 			err := errors.Join(os.Remove(args[0]), os.WriteFile(args[0], []byte("another version"), 0o700))

@@ -53,8 +53,8 @@ func StartDetached(ctx context.Context, kind Kind, args []string, env ...string)
 }
 
 // Detach is the child's side of StartDetached, and takes the arguments of its Main. run must call up once it is ready.
-// If it fails before that, StartDetached returns its error.
-func Detach(args []string, run func(args []string, up func()) error) (err error) {
+// If it fails before that, StartDetached returns its error. up reports whether StartDetached was still waiting.
+func Detach(args []string, run func(args []string, up func() bool) error) (err error) {
 	report := os.NewFile(reportFD, "report")
 	defer func() {
 		if err != nil {
@@ -70,8 +70,9 @@ func Detach(args []string, run func(args []string, up func()) error) (err error)
 	syscall.CloseOnExec(reportFD)
 	// Caught and dropped: children would inherit signal.Ignore, and shells can't trap what they inherit as ignored.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGINT, syscall.SIGPIPE)
-	return run(args[:last], func() {
-		fmt.Fprint(report, up)
-		report.Close()
+	return run(args[:last], func() bool {
+		defer report.Close()
+		_, err := fmt.Fprint(report, up)
+		return err == nil
 	})
 }

@@ -41,6 +41,9 @@ type Wallet interface {
 func requestSocket(number int) string { return fmt.Sprintf("%d.sock", number) }
 func handoffSocket(number int) string { return fmt.Sprintf("%d.give", number) }
 
+// lockFile is locked by the process that has a number.
+func lockFile(number int) string { return fmt.Sprintf("%d.lock", number) }
+
 // numbered returns the number of the process whose request socket has this name; ok is false if it isn't one.
 func numbered(name string) (number int, ok bool) {
 	text, is := strings.CutSuffix(name, ".sock")

@@ -39,7 +39,7 @@ const lookEvery = 2 * time.Second
 
 // Main runs child.Proxy. Its arguments are its folder, its number and the number of its predecessor.
 func Main(wallet Wallet, args []string) error {
-	return child.Detach(args, func(args []string, up func()) error {
+	return child.Detach(args, func(args []string, up func() bool) error {
 		if len(args) != 3 {
 			return errors.New("only the agent starts the proxy process")
 		}
@@ -91,9 +91,34 @@ type taskPort struct {
 	port uint32
 }
 
+// errAbandoned ends a process whose agent has stopped waiting for it, and so would never configure it.
+var errAbandoned = errors.New("no agent waits for this process")
+
+// claim reserves a number for this process until the file is closed. The agent reuses the number of a process that it
+// has given up, although that may still be starting.
+func claim(dir string, number int) (*os.File, error) {
+	f, err := os.OpenFile(filepath.Join(dir, lockFile(number)), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		f.Close()
+		if errors.Is(err, unix.EWOULDBLOCK) {
+			return nil, fmt.Errorf("proxy process %d already runs", number)
+		}
+		return nil, fmt.Errorf("cannot lock %s: %w", f.Name(), err)
+	}
+	return f, nil
+}
+
 // serve runs the proxy process with this number until ctx ends or, after it has retired, its last
 // connection. It takes over the sockets of the process with number before, unless that is 0.
-func serve(ctx context.Context, wallet Wallet, dir string, number, before int, up func()) error {
+func serve(ctx context.Context, wallet Wallet, dir string, number, before int, up func() bool) error {
+	lock, err := claim(dir, number)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
 	p := &process{wallet: wallet, hub: &hub{}, sockets: &sockets.Set{}}
 	p.log = slog.New(p.hub)
 	p.meshRelay = &forwarder{sockets: p.sockets, log: p.log, file: filepath.Join(dir, "forwarded.json")}
@@ -159,7 +184,10 @@ func serve(ctx context.Context, wallet Wallet, dir string, number, before int, u
 		ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelDebug),
 	}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
-	up()
+	if !up() {
+		p.end()
+		return errAbandoned
+	}
 	if err := server.Serve(asks); ctx.Err() == nil {
 		p.end()
 		return err

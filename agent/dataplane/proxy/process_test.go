@@ -1,11 +1,15 @@
 package proxy
 
 import (
+	"context"
 	"crypto/tls"
 	"log/slog"
 	"net"
+	"path/filepath"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"orch/agent/dataplane/ingress"
@@ -50,4 +54,31 @@ func TestRelayFails(t *testing.T) {
 		}
 		return err == nil
 	})
+}
+
+// On a busy host, the agent may give up on a process and start another one. If both served, each would get only some
+// of the changes.
+func TestANumberHasOneProcess(t *testing.T) {
+	dir := t.TempDir()
+	ctx, cancel := context.WithCancel(t.Context())
+	started, ended := make(chan struct{}), make(chan error, 1)
+	go func() { ended <- serve(ctx, nobody{}, dir, 1, 0, func() bool { close(started); return true }) }()
+	<-started
+
+	late, stop := context.WithCancel(ctx)
+	defer stop()
+	require.ErrorContains(t, serve(late, nobody{}, dir, 1, 0, func() bool { stop(); return true }), "already runs")
+	first := dial(dir, 1)
+	defer first.close()
+	require.NotZero(t, first.owner(ctx))
+	cancel()
+	require.NoError(t, <-ended)
+}
+
+func TestAProcessEndsIfNoAgentAwaitsIt(t *testing.T) {
+	dir := t.TempDir()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	require.ErrorIs(t, serve(ctx, nobody{}, dir, 1, 0, func() bool { return false }), errAbandoned)
+	require.NoFileExists(t, filepath.Join(dir, requestSocket(1)))
 }

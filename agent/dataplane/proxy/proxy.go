@@ -22,6 +22,8 @@ import (
 const (
 	// within is how long a proxy process may take for a request.
 	within = 10 * time.Second
+	// startTimeout is how long it may take to start, which is long on a host that starts all of its tasks, too.
+	startTimeout = time.Minute
 	// again is the pause before a request, or the start of a process, is retried.
 	again = time.Second
 	// checkEvery is how often the process that listens is checked.
@@ -236,7 +238,7 @@ func (c *Proxy) start(ctx context.Context, before *peer) error {
 	if before != nil {
 		predecessor = before.number
 	}
-	starting, cancel := context.WithTimeout(ctx, within)
+	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	args := []string{c.Dir, strconv.Itoa(number), strconv.Itoa(predecessor)}
 	if err := child.StartDetached(starting, child.Proxy, args); err != nil {

@@ -484,7 +484,7 @@ func TestPredecessorHangs(t *testing.T) {
 	defer l.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- serve(ctx, nobody{}, dir, 2, 1, func() { t.Error("it started") }) }()
+	go func() { ended <- serve(ctx, nobody{}, dir, 2, 1, func() bool { t.Error("it started"); return true }) }()
 	c, err := l.Accept() // but send nothing
 	if err != nil {
 		t.Fatal(err)

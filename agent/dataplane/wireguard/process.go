@@ -21,14 +21,14 @@ import (
 
 // Main is the main function of child.Mesh, whose argument is the device's name.
 func Main(args []string) error {
-	return child.Detach(args, func(args []string, up func()) error {
+	return child.Detach(args, func(args []string, up func() bool) error {
 		debug.SetGCPercent(50)
 		return serve(args[0], up)
 	})
 }
 
 // serve runs a device until it is removed or the process gets SIGTERM.
-func serve(name string, up func()) error {
+func serve(name string, up func() bool) error {
 	link, err := tun.CreateTUN(name, MTU)
 	if err != nil {
 		return fmt.Errorf("cannot create a tun device: %w", err)

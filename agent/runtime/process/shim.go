@@ -27,7 +27,7 @@ func ShimMain(args []string) error {
 	if len(args) == 2 && args[0] == isolateArg {
 		isolateMain(args[1])
 	}
-	return child.Detach(args, func(args []string, up func()) error {
+	return child.Detach(args, func(args []string, up func() bool) error {
 		debug.SetGCPercent(20)
 		debug.SetMemoryLimit(16 << 20)
 		return shim(args[0], up)
@@ -50,7 +50,7 @@ func (l *launch) mark() string {
 
 // shim runs the task in the folder dir to its end. It calls up once the command is
 // running; if it fails before that, no process is left.
-func shim(dir string, up func()) error {
+func shim(dir string, up func() bool) error {
 	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
