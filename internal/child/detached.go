@@ -38,14 +38,15 @@ func StartDetached(ctx context.Context, kind Kind, args []string, env ...string)
 	}
 	defer context.AfterFunc(ctx, func() { _ = r.SetReadDeadline(time.Unix(1, 0)) })()
 	report, err := io.ReadAll(r)
+	r.Close()      // from now on, the child learns that nobody waits
 	_ = cmd.Wait() // of the process that only starts the one that stays
 	switch {
+	case string(report) == up:
+		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
 		return err
-	case string(report) == up:
-		return nil
 	case len(report) == 0:
 		return fmt.Errorf("%s died; does the program's main dispatch it?", kind)
 	}

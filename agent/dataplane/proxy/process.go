@@ -91,11 +91,14 @@ type taskPort struct {
 	port uint32
 }
 
-// errAbandoned ends a process whose agent has stopped waiting for it, and so would never configure it.
-var errAbandoned = errors.New("no agent waits for this process")
+var (
+	// errAbandoned ends a process whose agent has stopped waiting for it, and so would never configure it.
+	errAbandoned = errors.New("no agent waits for this process")
+	errClaimed   = errors.New("a proxy process with its number already runs")
+)
 
-// claim reserves a number for this process until the file is closed. The agent reuses the number of a process that it
-// has given up, although that may still be starting.
+// claim reserves a number until the file is closed. An agent may reuse the number of a process that it has abandoned,
+// although that is still starting.
 func claim(dir string, number int) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile(number)), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -104,7 +107,7 @@ func claim(dir string, number int) (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("proxy process %d already runs", number)
+			return nil, errClaimed
 		}
 		return nil, fmt.Errorf("cannot lock %s: %w", f.Name(), err)
 	}

@@ -67,7 +67,7 @@ func TestANumberHasOneProcess(t *testing.T) {
 
 	late, stop := context.WithCancel(ctx)
 	defer stop()
-	require.ErrorContains(t, serve(late, nobody{}, dir, 1, 0, func() bool { stop(); return true }), "already runs")
+	require.ErrorIs(t, serve(late, nobody{}, dir, 1, 0, func() bool { stop(); return true }), errClaimed)
 	first := dial(dir, 1)
 	defer first.close()
 	require.NotZero(t, first.owner(ctx))
@@ -81,4 +81,14 @@ func TestAProcessEndsIfNoAgentAwaitsIt(t *testing.T) {
 	defer cancel()
 	require.ErrorIs(t, serve(ctx, nobody{}, dir, 1, 0, func() bool { return false }), errAbandoned)
 	require.NoFileExists(t, filepath.Join(dir, requestSocket(1)))
+}
+
+func TestAProcessThatHangsAtItsStartBlocksNoOther(t *testing.T) {
+	c := &Proxy{Dir: t.TempDir()}
+	lock, err := claim(c.Dir, 1)
+	require.NoError(t, err)
+	defer lock.Close()
+	number, err := c.nextNumber()
+	require.NoError(t, err)
+	require.Equal(t, 2, number)
 }

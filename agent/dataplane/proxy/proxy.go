@@ -205,12 +205,43 @@ func (c *Proxy) find(ctx context.Context) error {
 			c.mu.Lock()
 			c.relay = hello.RelayPort
 			c.mu.Unlock()
-			if err := c.admit(ctx, p); err != nil {
+			if err := c.configure(ctx, p); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// configure sends a process all that is known; c.change is held.
+func (c *Proxy) configure(ctx context.Context, p *peer) error {
+	if err := c.admit(ctx, p); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	published, names := c.published, c.names
+	c.mu.Unlock()
+	if err := p.publish(ctx, published); err != nil {
+		return err
+	}
+	return p.resolve(ctx, names)
+}
+
+// nextNumber returns the number for a new process. It skips those of abandoned processes that are still starting.
+func (c *Proxy) nextNumber() (int, error) {
+	number := 1
+	if all := c.numbers(); len(all) > 0 {
+		number = all[len(all)-1] + 1
+	}
+	for ; ; number++ {
+		lock, err := claim(c.Dir, number)
+		if err == nil {
+			return number, lock.Close()
+		}
+		if !errors.Is(err, errClaimed) {
+			return 0, err
+		}
+	}
 }
 
 // numbers returns the numbers of the processes that have a socket, in order.
@@ -231,10 +262,11 @@ func (c *Proxy) start(ctx context.Context, before *peer) error {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return err
 	}
-	number, predecessor := 1, 0
-	if all := c.numbers(); len(all) > 0 {
-		number = all[len(all)-1] + 1
+	number, err := c.nextNumber()
+	if err != nil {
+		return err
 	}
+	predecessor := 0
 	if before != nil {
 		predecessor = before.number
 	}
@@ -245,23 +277,11 @@ func (c *Proxy) start(ctx context.Context, before *peer) error {
 		return fmt.Errorf("cannot start %s: %w", child.Proxy, err)
 	}
 	p := dial(c.Dir, number)
-	err := func() error {
-		hello, err := p.hello(ctx)
-		if err != nil {
-			return err
-		}
+	hello, err := p.hello(ctx)
+	if err == nil {
 		p.pid = int(hello.Pid)
-		if err := c.admit(ctx, p); err != nil {
-			return err
-		}
-		c.mu.Lock()
-		published, names := c.published, c.names
-		c.mu.Unlock()
-		if err := p.publish(ctx, published); err != nil {
-			return err
-		}
-		return p.resolve(ctx, names)
-	}()
+		err = c.configure(ctx, p)
+	}
 	if err != nil {
 		p.end(ctx)
 		p.close()
