@@ -179,7 +179,7 @@
 //	    volume_abandon TestNeverSilentlyEmpty TestDataSurvivesFaults TestAdviceResolvesWaits
 //	    volume_dropped_before_a_start volume_of_a_former_global_task volume_created_by_two_releases
 //	    volume_adopt_beside_a_global_service
-//	    volume_scaled_down_to_a_new_slot
+//	    volume_scaled_down_to_a_new_slot volume_goes_to_a_renumbered_slot
 //	    volume_replaced_after_its_adoption volume_abandoned_during_a_rename
 //	    volume_of_a_removed_node_is_inherited volume_missing_before_a_rollback volume_begun_by_a_second_replica
 //	a host that joins again is recognised by its data:

@@ -87,7 +87,10 @@ func (l *Ledger) isReserved(h *Home, n *need, s *survey, row *api.Volume) bool {
 		}) {
 			return true
 		}
-		if key != h.key && declares(h.svc.Spec, key) && len(s.own[state.SlotID(h.svc.Id, key)]) == 0 {
+		// A canary may have taken the place of the heir for good, under a number beyond the count.
+		heir := state.SlotID(h.svc.Id, key)
+		mayCome := declares(h.svc.Spec, h.key) || state.Declared(l.view.Slot(heir))
+		if key != h.key && declares(h.svc.Spec, key) && mayCome && len(s.own[heir]) == 0 {
 			return true
 		}
 	}
