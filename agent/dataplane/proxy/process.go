@@ -91,28 +91,8 @@ type taskPort struct {
 	port uint32
 }
 
-var (
-	// errAbandoned ends a process whose agent has stopped waiting for it, and so would never configure it.
-	errAbandoned = errors.New("no agent waits for this process")
-	errClaimed   = errors.New("a proxy process with its number already runs")
-)
-
-// claim reserves a number until the file is closed. An agent may reuse the number of a process that it has abandoned,
-// although that is still starting.
-func claim(dir string, number int) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, lockFile(number)), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, errClaimed
-		}
-		return nil, fmt.Errorf("cannot lock %s: %w", f.Name(), err)
-	}
-	return f, nil
-}
+// errAbandoned ends a process whose agent has stopped waiting for it, and so would never configure it.
+var errAbandoned = errors.New("no agent waits for this process")
 
 // serve runs the proxy process with this number until ctx ends or, after it has retired, its last
 // connection. It takes over the sockets of the process with number before, unless that is 0.

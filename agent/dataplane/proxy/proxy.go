@@ -227,35 +227,6 @@ func (c *Proxy) configure(ctx context.Context, p *peer) error {
 	return p.resolve(ctx, names)
 }
 
-// nextNumber returns the number for a new process. It skips those of abandoned processes that are still starting.
-func (c *Proxy) nextNumber() (int, error) {
-	number := 1
-	if all := c.numbers(); len(all) > 0 {
-		number = all[len(all)-1] + 1
-	}
-	for ; ; number++ {
-		lock, err := claim(c.Dir, number)
-		if err == nil {
-			return number, lock.Close()
-		}
-		if !errors.Is(err, errClaimed) {
-			return 0, err
-		}
-	}
-}
-
-// numbers returns the numbers of the processes that have a socket, in order.
-func (c *Proxy) numbers() (all []int) {
-	entries, _ := os.ReadDir(c.Dir) // empty if there is no folder
-	for _, e := range entries {
-		if n, ok := numbered(e.Name()); ok {
-			all = append(all, n)
-		}
-	}
-	slices.Sort(all)
-	return all
-}
-
 // start starts a process and sends it the whole configuration. If before isn't nil, the new
 // process takes over its sockets; c.change is held.
 func (c *Proxy) start(ctx context.Context, before *peer) error {
