@@ -226,10 +226,8 @@ func TestRestart(t *testing.T) {
 // The cluster of a single host gets another port when it restarts. Its nodes renew their certificates there.
 func TestASingleEngineMoves(t *testing.T) {
 	h := found(t, t.TempDir())
-	old := h.Address()
-	h = h.again()
-	if h.Address() == old {
-		t.Skip("it has got the same port")
+	for old := h.Address(); h.Address() == old; { // by chance, it may get the same port
+		h = h.again()
 	}
 	for t.Context().Err() == nil {
 		r, err := h.local.ListNodes(t.Context(), connect.NewRequest(&api.ListNodesRequest{}))

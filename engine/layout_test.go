@@ -37,6 +37,7 @@ var may = map[string][]string{
 	"internal/sizelimit":    {},
 	"internal/span":         {},
 	"internal/spelling":     {},
+	"internal/testneed":     {},
 	"internal/testseed":     {},
 	"internal/textfile":     {},
 	"internal/timeline":     {"internal/wake"},
@@ -44,7 +45,7 @@ var may = map[string][]string{
 	"internal/wake":         {},
 
 	"internal/restic":            {"internal/atomicfile"},
-	"internal/restic/restictest": {"internal/restic"},
+	"internal/restic/restictest": {"internal/restic", "internal/testneed"},
 	"engine/api/repository":      {"engine/api", "internal/restic"},
 	"engine/backup/target": {
 		"engine/api", "engine/api/repository", "engine/security/seal", "engine/spec", "engine/state", "internal/restic",
@@ -305,7 +306,7 @@ var may = map[string][]string{
 	"agent/image/registrytest": {},
 	"agent/runtime/runtimetest": {
 		"engine/api", "agent/task", "agent/worker", "agent/volume", "agent/tunnel/taskcopy", "agent/backup/freeze",
-		"agent/runtime/proctree",
+		"agent/runtime/proctree", "internal/testneed",
 	},
 	"agent/session":           {"engine/api", "engine/api/apiconnect", "engine/api/packed", "engine/api/resume"},
 	"agent/task":              {"engine/api", "engine/api/volumeorders"},
@@ -402,7 +403,7 @@ var banned = []struct {
 	{
 		"testing", []string{
 			"agent/runtime/runtimetest", "playbooks/playtest", "engine/simulate/simtest", "cmd/e2e",
-			"internal/restic/restictest", "internal/testseed",
+			"internal/restic/restictest", "internal/testneed", "internal/testseed",
 		},
 		"it is for tests",
 	},
@@ -557,6 +558,7 @@ func TestLayout(t *testing.T) {
 		}
 		if !strings.Contains(f.name, "testdata") {
 			sleepless(t, f)
+			skipless(t, f)
 		}
 		if !f.test {
 			arrows(t, f)
@@ -714,6 +716,22 @@ func sleepless(t *testing.T, f file) {
 		}
 		return true
 	})
+}
+
+// skipless reports a test that skips by itself. In a property, t.Skip() without a reason only draws another case.
+func skipless(t *testing.T, f file) {
+	for n := range ast.Preorder(f.tree) {
+		call, ok := n.(*ast.CallExpr)
+		if !ok || f.pkg == "internal/testneed" {
+			continue
+		}
+		s, ok := call.Fun.(*ast.SelectorExpr)
+		if ok && slices.Contains([]string{"Skip", "Skipf", "SkipNow"}, s.Sel.Name) &&
+			(len(call.Args) > 0 || !slices.Contains(f.imports, "pgregory.net/rapid")) {
+			t.Errorf("%s skips a test: use internal/testneed, or return if the case doesn't apply",
+				f.set.Position(call.Pos()))
+		}
+	}
 }
 
 // The packages and files in the tables above exist.

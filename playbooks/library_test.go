@@ -3,9 +3,10 @@ package playbooks
 import (
 	"crypto/sha256"
 	"fmt"
-	"os"
 	"os/exec"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 // Any change to the context, even to a comment, builds another image, which restarts every database with three
@@ -18,9 +19,7 @@ func TestLibraryImageStays(t *testing.T) {
 }
 
 func TestPostgresGenerations(t *testing.T) {
-	if _, err := exec.LookPath("python3"); err != nil && os.Getenv("CI") == "" {
-		t.Skip("needs python3")
-	}
+	testneed.Programs(t, "python3")
 	cmd := exec.CommandContext(t.Context(), "python3", "-B", "-m", "unittest", "generation_test")
 	cmd.Dir = "lib/postgres"
 	if out, err := cmd.CombinedOutput(); err != nil {

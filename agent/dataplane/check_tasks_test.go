@@ -3,7 +3,6 @@ package dataplane
 import (
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
 	"strings"
 	"testing"
@@ -14,16 +13,12 @@ import (
 	"orch/agent/dataplane/endpoints"
 	"orch/agent/dataplane/sockets"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // newNamespace returns a network namespace without any process, and its path.
 func newNamespace(t *testing.T) (ns netns.NsHandle, path string) {
-	if os.Geteuid() != 0 {
-		if os.Getenv("CI") != "" {
-			t.Fatal("this test requires root")
-		}
-		t.Skip("this test requires root")
-	}
+	testneed.Root(t)
 	created := make(chan error)
 	go func() {
 		runtime.LockOSThread()

@@ -14,6 +14,7 @@ import (
 	"orch/agent/dataplane/proxy"
 	"orch/engine/api"
 	"orch/internal/child"
+	"orch/internal/testneed"
 	"orch/internal/unixsocket"
 )
 
@@ -73,9 +74,7 @@ func TestTheDataPlaneEndsWithItsNode(t *testing.T) {
 			if os.Geteuid() == 0 { // keep away from this machine's links and rules
 				runtime.LockOSThread() // never unlocked: the thread's namespace ends with it
 				ns, err := netns.New()
-				if err != nil {
-					t.Skip("cannot create a network namespace:", err)
-				}
+				testneed.That(t, "the right to create a network namespace", err)
 				ns.Close()
 			}
 			dir := t.TempDir()

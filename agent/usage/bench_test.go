@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"orch/agent/task"
+	"orch/internal/testneed"
 )
 
 // BenchmarkTasks reads 1,000 tasks of one process each: by their cgroups, which needs root, and without. Idle ones
@@ -31,8 +32,8 @@ func benchmark(b *testing.B, grouped, idle bool) {
 	}
 	if !grouped {
 		folders = nil
-	} else if os.Geteuid() != 0 {
-		b.Skip("needs root")
+	} else {
+		testneed.Root(b)
 	}
 	all := map[string][]task.Processes{}
 	var started []*exec.Cmd

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"orch/internal/testneed"
 )
 
 // These tests run real InfluxDB and Telegraf with a real orch from tick.star, on
@@ -95,17 +97,13 @@ func check(t *testing.T, p *Preparer, run *Run) error {
 
 // tick prepares a run of tick.star with a runtime.
 func tick(t *testing.T, runtime string) (*Preparer, *Run) {
-	if testing.Short() {
-		t.Skip("runs real programs: not with -short")
-	}
+	testneed.Time(t)
 	user, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := &Preparer{Cache: filepath.Join(user, "orch", "demo"), Runtime: runtime, Build: true, Say: t.Logf}
-	if err := p.chooseRuntime(t.Context()); err != nil && os.Getenv("CI") == "" {
-		t.Skip(err)
-	}
+	testneed.That(t, "the runtime "+runtime, p.chooseRuntime(t.Context()))
 	params, err := p.Prepare(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"orch/internal/testneed"
 )
 
 func smallRelease(t *testing.T) release {
@@ -45,9 +47,7 @@ func TestToolsReadTheOutputs(t *testing.T) {
 	for name, write := range smallRelease(t).outputs() {
 		tool := tools[filepath.Ext(name)]
 		t.Run(tool.command[0], func(t *testing.T) {
-			if _, err := exec.LookPath(tool.command[0]); err != nil {
-				t.Skip(err)
-			}
+			testneed.Programs(t, tool.command[0])
 			var b bytes.Buffer
 			require.NoError(t, write(&b))
 			path := filepath.Join(t.TempDir(), name)
@@ -69,9 +69,7 @@ func TestPackagesRecommendRestic(t *testing.T) {
 			continue
 		}
 		t.Run(query[0], func(t *testing.T) {
-			if _, err := exec.LookPath(query[0]); err != nil {
-				t.Skip(err)
-			}
+			testneed.Programs(t, query[0])
 			var b bytes.Buffer
 			require.NoError(t, write(&b))
 			path := filepath.Join(t.TempDir(), name)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"orch/internal/testneed"
 )
 
 // All hosts of a test share this machine's clock: Linux has no namespace for it, and Go reads it without the C library.
@@ -31,9 +33,7 @@ type Clock struct {
 // NewClock skips the test except on amd64.
 func NewClock(t *testing.T) Clock {
 	t.Helper()
-	if runtime.GOARCH != "amd64" {
-		t.Skip("the clock of a program can only be shifted on amd64")
-	}
+	testneed.Machine(t, "an amd64 processor, to shift a program's clock", runtime.GOARCH == "amd64")
 	program, err := os.ReadFile(Orch())
 	Must(t, err)
 	file, err := elf.NewFile(bytes.NewReader(program))
@@ -75,8 +75,6 @@ func (c Clock) Jump(pid int, ahead time.Duration) {
 		defer memory.Close()
 		_, err = memory.WriteAt(offsetBytes(ahead), c.inMemory)
 	}
-	if err != nil {
-		require.NotErrorIs(c.t, err, os.ErrNotExist)
-		c.t.Skip("this kernel doesn't let a process change its child's code: ", err)
-	}
+	require.NotErrorIs(c.t, err, os.ErrNotExist)
+	testneed.Machine(c.t, fmt.Sprint("the right to change the code of a child process: ", err), err == nil)
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 // Local runs the real program with a data folder of its own.
@@ -20,9 +22,7 @@ type Local struct {
 
 // NewLocal returns a host without a cluster, and stops its cluster at the end. It makes the test a parallel one.
 func NewLocal(t *testing.T) *Local {
-	if testing.Short() {
-		t.Skip("kills real engines: not with -short")
-	}
+	testneed.Time(t)
 	t.Parallel()
 	c := &Local{T: t, Home: t.TempDir()}
 	t.Cleanup(func() {

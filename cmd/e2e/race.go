@@ -3,13 +3,15 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+
+	"orch/internal/testneed"
 )
 
 // DetectRaces replaces the world's orch by one that is built with the race detector, and fails the test if any of its
 // processes reports a data race. It must be called before a daemon starts.
 func (w *World) DetectRaces() {
 	w.Helper()
-	Requires(w.T, "gcc")
+	testneed.Programs(w.T, "gcc")
 	Must(w.T, os.Remove(w.Program()))
 	Must(w.T, build(w.Program(), "CGO_ENABLED=1", "-race", "-ldflags=-s -w"))
 	reports := filepath.Join(w.Dir, "race")

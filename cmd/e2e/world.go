@@ -16,6 +16,7 @@ import (
 
 	"orch/cmd/internal/testhosts"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // World has three hosts, each with its own Docker and address, whose engines form a cluster.
@@ -48,15 +49,8 @@ func (w *World) Form() {
 
 // NewHosts returns a world without a cluster.
 func NewHosts(t *testing.T, o testhosts.Options) *World {
-	if testing.Short() {
-		t.Skip("hosts take seconds: not with -short")
-	}
-	if err := testhosts.Missing(); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	testneed.Time(t)
+	testneed.That(t, "test hosts", testhosts.Missing())
 	set, err := testhosts.Up(t.Context(), 3, o)
 	if err != nil {
 		t.Fatal(err)

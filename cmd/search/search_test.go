@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"orch/internal/testneed"
 )
 
 const sample = "./testdata/sample"
@@ -81,9 +83,7 @@ func (t *terminal) Write(text []byte) (int, error) {
 
 // searchSample runs the program, and checks that it only leaves the output of failures behind.
 func searchSample(t *testing.T, args string, interruptAt ...string) (string, error) {
-	if testing.Short() {
-		t.Skip("links test binaries")
-	}
+	testneed.Time(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	t.Setenv("RAPID_SEED", "1")
 	out := &terminal{interruptAt: interruptAt, interrupts: make(chan os.Signal, 2)}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"orch/engine/store"
+	"orch/internal/testneed"
 )
 
 // A disk that is full, and then has room again.
@@ -71,12 +72,8 @@ func TestFullDisk(t *testing.T) {
 func small(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := syscall.Mount("orch-test", dir, "tmpfs", 0, "size="+size); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal("CI must be able to mount a tmpfs: ", err)
-		}
-		t.Skip("this test mounts a tmpfs, which needs root: ", err)
-	}
+	err := syscall.Mount("orch-test", dir, "tmpfs", 0, "size="+size)
+	testneed.That(t, "the right to mount a tmpfs", err)
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
 			t.Error(err)

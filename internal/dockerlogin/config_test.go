@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 func writeFile(t *testing.T, path, text string) {
@@ -21,9 +23,7 @@ func writeFile(t *testing.T, path, text string) {
 // A systemd unit without User= has no $HOME.
 func TestCredentialsWithoutHome(t *testing.T) {
 	u, err := user.Current()
-	if err != nil {
-		t.Skip(err)
-	}
+	testneed.Machine(t, "a user with an account", err == nil)
 	t.Setenv("HOME", "")
 	t.Setenv("DOCKER_CONFIG", "")
 	if got, want := ConfigPath(), u.HomeDir+"/.docker/config.json"; got != want {

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 // Apache's htpasswd 2.4 wrote these.
@@ -34,9 +36,7 @@ func TestHashes(t *testing.T) {
 
 // The algorithms depend on the length of the password in several ways.
 func TestAgainstHtpasswd(t *testing.T) {
-	if _, err := exec.LookPath("htpasswd"); err != nil {
-		t.Skip("htpasswd isn't installed; TestHashes has samples of its output")
-	}
+	testneed.Programs(t, "htpasswd")
 	for _, flags := range []string{"-nbm", "-nbB", "-nb2", "-nb5", "-nbs"} {
 		for _, n := range []int{0, 1, 16, 33, 64, 73, 255} {
 			password := strings.Repeat("0123456789abcdefg", 15)[:n]

@@ -10,15 +10,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"orch/internal/testneed"
 )
 
 func TestPasswordIsWhatOpenSSLPrints(t *testing.T) {
 	// RFC 4231, test case 2.
 	require.Equal(t, "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843",
 		Password("Jefe", "what do ya want for nothing?"))
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("this test needs openssl")
-	}
+	testneed.Programs(t, "openssl")
 	key := NewKey()
 	cmd := exec.Command("sh", "-c", `printf %s volumes/shop/data | openssl dgst -sha256 -hmac "$KEY" | sed 's/.* //'`)
 	cmd.Env = append(os.Environ(), "KEY="+key)
@@ -144,7 +144,7 @@ func TestIncompleteAccessIsRefused(t *testing.T) {
 
 func TestInputEndsOnlyOnPurpose(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("nodes run on Linux")
+		return // nodes run on Linux
 	}
 	for _, isComplete := range []bool{true, false} {
 		ours, theirs, err := newInput()

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"orch/internal/testneed"
 )
 
 func TestNoLinkLeadsOutOfAnUntrustedFolder(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("mounts need root")
-	}
+	testneed.Root(t)
 	volume, host := t.TempDir(), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(host, "key"), nil, 0o600))
 	view, err := openWithoutLinks(volume)

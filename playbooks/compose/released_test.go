@@ -61,7 +61,8 @@ func TestACorrectionChangesNoOtherServiceOfAnyProject(t *testing.T) {
 				_, err = compose.Import(p, compose.Options{Deploy: true, Target: compose.Target{OldEngines: true}})
 			}
 			if err != nil {
-				t.Skip("it can't be deployed:", err)
+				t.Log("no release has deployed it:", err)
+				return
 			}
 			var fresh *api.StackSpec
 			evaluate := func(target compose.Target) *api.StackSpec {

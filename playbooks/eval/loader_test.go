@@ -132,7 +132,7 @@ func TestNoEscapeByLinks(t *testing.T) {
 		"up":        "../out",
 	} {
 		if err := os.Symlink(to, filepath.Join(dir, "in", name)); err != nil {
-			t.Skip(err)
+			t.Fatal(err)
 		}
 	}
 	for text, want := range map[string]string{

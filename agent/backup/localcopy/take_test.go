@@ -18,6 +18,7 @@ import (
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/child"
+	"orch/internal/testneed"
 )
 
 func TestMain(m *testing.M) {
@@ -77,18 +78,17 @@ func copyFor(t testing.TB, s *Store, name, from string) Copy {
 
 // mount returns a new file system, or skips the test.
 func mount(t testing.TB, kind, size string) string {
+	testneed.Root(t)
 	dir := t.TempDir()
 	args := []string{"-t", kind, "-o", "size=" + size, kind, dir}
 	if kind != "tmpfs" {
 		image := t.TempDir() + "/image"
-		if err := exec.Command("sh", "-c", `truncate -s $1 $2 && mkfs.$0 -q $2`, kind, size, image).Run(); err != nil {
-			t.Skipf("cannot create a file system with mkfs.%s: %v", kind, err)
-		}
+		testneed.Programs(t, "mkfs."+kind)
+		require.NoError(t, exec.Command("sh", "-c", `truncate -s $1 $2 && mkfs.$0 -q $2`, kind, size, image).Run())
 		args = []string{"-o", "loop", image, dir}
 	}
-	if out, err := exec.Command("mount", args...).CombinedOutput(); err != nil {
-		t.Skipf("cannot mount %s: %s", kind, out)
-	}
+	out, err := exec.Command("mount", args...).CombinedOutput()
+	testneed.Machine(t, "a kernel that lets it mount "+kind+": "+string(out), err == nil)
 	t.Cleanup(func() { require.NoError(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	return dir
 }

@@ -22,6 +22,7 @@ import (
 	"orch/agent/worker"
 	"orch/engine/api"
 	"orch/internal/child"
+	"orch/internal/testneed"
 )
 
 func TestMain(m *testing.M) {
@@ -39,9 +40,7 @@ type fixture struct {
 
 // each runs a test with each runtime.
 func each(t *testing.T, test func(*fixture)) {
-	if testing.Short() {
-		t.Skip("runs tasks: not with -short")
-	}
+	testneed.Time(t)
 	prog := runtimetest.Build(t)
 	for _, name := range []string{api.RuntimeProcess, api.RuntimeDocker} {
 		t.Run(name, func(t *testing.T) {
@@ -64,10 +63,8 @@ func each(t *testing.T, test func(*fixture)) {
 }
 
 func (f *fixture) importImage(name string) {
-	if os.Geteuid() != 0 {
-		f.Skip("scratch containers need root")
-	}
-	runtimetest.Need(f, exec.Command("docker", "version").Run() == nil, "Docker")
+	testneed.Root(f)
+	testneed.That(f, "Docker's daemon and its command", exec.Command("docker", "version").Run())
 	out, err := exec.Command("sh", "-c", `tar -C "$0" -c prog | docker import - "$1"`, filepath.Dir(f.prog), name).
 		CombinedOutput()
 	require.NoError(f, err, "%s", out)

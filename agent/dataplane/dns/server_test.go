@@ -16,6 +16,7 @@ import (
 	"github.com/miekg/dns"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 func zones() []*api.Zone {
@@ -192,12 +193,7 @@ func TestReply(t *testing.T) {
 // returns a resolv.conf that lists it, and how often it was asked.
 func upstreamFor(t *testing.T) (file string, asked *atomic.Int32) {
 	c, err := net.ListenPacket("udp", "127.0.53.9:53")
-	if err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal("port 53 requires root: ", err)
-		}
-		t.Skip("port 53 requires root: ", err)
-	}
+	testneed.That(t, "the right to listen on port 53", err)
 	asked = new(atomic.Int32)
 	server := &dns.Server{PacketConn: c, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
 		a := new(dns.Msg).SetReply(q)

@@ -15,6 +15,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // place is a network namespace; do runs a function in it.
@@ -24,12 +25,7 @@ type place struct {
 }
 
 func newPlace(t *testing.T) *place {
-	if os.Geteuid() != 0 {
-		if os.Getenv("CI") != "" {
-			t.Fatal("this test requires root")
-		}
-		t.Skip("this test requires root")
-	}
+	testneed.Root(t)
 	work, results := make(chan func() error), make(chan error)
 	p := &place{do: func(f func() error) error { work <- f; return <-results }}
 	go func() { // its thread ends with it, and so does the namespace

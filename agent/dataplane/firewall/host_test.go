@@ -16,6 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // hostScript gives a test's process its own /etc, /run and /var/log, and then runs it. $1 is an empty folder.
@@ -69,21 +70,9 @@ func newHost(t *testing.T, programs ...string) *host {
 }
 
 func runInside(t *testing.T, programs []string) {
-	missing := t.Skipf
-	if os.Getenv("CI") != "" {
-		missing = t.Fatalf
-	}
-	if testing.Short() {
-		t.Skip("real firewalls take seconds: not with -short")
-	}
-	if os.Geteuid() != 0 {
-		missing("this test requires root")
-	}
-	for _, p := range append(programs, "ip", "mount") {
-		if _, err := exec.LookPath(p); err != nil {
-			missing("this test requires %s", p)
-		}
-	}
+	testneed.Time(t)
+	testneed.Root(t)
+	testneed.Programs(t, append(programs, "ip", "mount")...)
 	t.Parallel()
 	only := "-test.run=^" + strings.ReplaceAll(t.Name(), "/", "$/^") + "$"
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", hostScript, "sh", t.TempDir(), os.Args[0], only)

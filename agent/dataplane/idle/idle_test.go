@@ -91,13 +91,14 @@ func TestReusedDescriptorWakesOnlyItsConnection(t *testing.T) {
 		c.raw.Control(func(fd uintptr) { n = fd })
 		return n
 	}
-	old := connect(t)
-	old.wait(t, time.Minute)
-	fd := number(old)
-	old.Close()
-	c := connect(t) // the kernel gives out the lowest free descriptors, in the same order as before
-	if number(c) != fd {
-		t.Skip("the descriptor wasn't reused")
+	var old, c *connection
+	for isReused := false; !isReused; { // the kernel gives out the lowest free descriptors, so few attempts fail
+		old = connect(t)
+		old.wait(t, time.Minute)
+		fd := number(old)
+		old.Close()
+		c = connect(t)
+		isReused = number(c) == fd
 	}
 	c.wait(t, time.Minute)
 	c.peer.Write([]byte("x"))

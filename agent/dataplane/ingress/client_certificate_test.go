@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // clientCA returns a new CA, DER, and a certificate of it for clients.
@@ -275,10 +276,7 @@ func TestUpgradeNeedsCertificate(t *testing.T) {
 
 // OpenSSL is asked for a certificate of the rule's CA, and only by names with such a rule.
 func TestOpenSSLSendsCertificate(t *testing.T) {
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("openssl is not installed")
-	}
+	testneed.Programs(t, "openssl")
 	p, at := start(t), free(t)
 	_, a := task(t, "a", says("a"))
 	ours, ann := clientCA(t)
@@ -310,7 +308,7 @@ func TestOpenSSLSendsCertificate(t *testing.T) {
 		{"admin.test", []string{"-cert", file}, []string{"CN = CA true", "200 OK"}},
 		{"admin.test", []string{"-cert", file, "-tls1_2"}, []string{"CN = CA true", "200 OK"}},
 	} {
-		cmd := exec.CommandContext(t.Context(), openssl, append([]string{
+		cmd := exec.CommandContext(t.Context(), "openssl", append([]string{
 			"s_client", "-connect", at, "-servername", c.host, "-ign_eof",
 		}, c.args...)...)
 		cmd.Stdin = strings.NewReader("GET / HTTP/1.1\r\nHost: " + c.host + "\r\nConnection: close\r\n\r\n")

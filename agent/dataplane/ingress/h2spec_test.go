@@ -17,6 +17,7 @@ import (
 	"github.com/summerwind/h2spec/spec"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // deviations are the cases of h2spec that fail, with the reason. All are choices of net/http.
@@ -35,9 +36,7 @@ var withoutTLS = map[string]string{
 // HTTP/2 conforms to its standards (RFC 9113 and 7541) by TLS and without, whichever protocol the task speaks. h2spec
 // has the cases.
 func TestHTTP2Conforms(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes several seconds")
-	}
+	testneed.Time(t)
 	p := start(t)
 	answer := func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)

@@ -16,13 +16,12 @@ import (
 	frames "golang.org/x/net/http2"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // Whatever a client does, other clients are served, and what it has cost is released when it leaves.
 func TestHostileClients(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes several seconds")
-	}
+	testneed.Time(t)
 	p, at := start(t), free(t)
 	large := bytes.Repeat([]byte("x"), 256<<10)
 	answer := func(w http.ResponseWriter, r *http.Request) {

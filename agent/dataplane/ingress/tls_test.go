@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // secureRoute serves shop.test by HTTPS, and returns where and the roots of its certificate (ECDSA P-256).
@@ -123,12 +123,7 @@ func TestSuites(t *testing.T) {
 
 // OpenSSL can ask for what Go's client can't.
 func TestOpenSSL(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	testneed.Programs(t, "openssl")
 	at, _ := secureRoute(t, start(t))
 	for name, c := range map[string]struct{ options, input, want, never string }{
 		"compression":         {"-tls1_2 -comp", "", "Compression: NONE", "Compression: 1"},

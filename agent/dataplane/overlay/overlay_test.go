@@ -2,7 +2,6 @@ package overlay
 
 import (
 	"log/slog"
-	"os"
 	"runtime"
 	"slices"
 	"testing"
@@ -12,16 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // inNamespace moves the test to a new network namespace, which ends with its thread.
 func inNamespace(t *testing.T) {
-	if os.Geteuid() != 0 {
-		if os.Getenv("CI") != "" {
-			t.Fatal("this test requires root")
-		}
-		t.Skip("this test requires root")
-	}
+	testneed.Root(t)
 	runtime.LockOSThread() // never unlocked: the thread isn't used again
 	ns, err := netns.New()
 	if err != nil {

@@ -27,6 +27,7 @@ import (
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/child"
+	"orch/internal/testneed"
 	"orch/internal/unixsocket"
 )
 
@@ -202,9 +203,7 @@ func TestItOutlivesItsAgent(t *testing.T) {
 // A successor takes over the sockets, the previous process ends with its last connection, and no
 // request is lost, nor its line in the access log.
 func TestItIsReplacedUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes seconds")
-	}
+	testneed.Time(t)
 	dir := t.TempDir()
 	a := begin(t, dir)
 	tcp, web := free(t), free(t)
@@ -379,9 +378,7 @@ func TestAProcessThatHangsIsReplaced(t *testing.T) {
 		replacesOneThatHangs(t, true)
 	})
 	t.Run("noticed by its agent", func(t *testing.T) {
-		if testing.Short() {
-			t.Skip("it takes 15 s")
-		}
+		testneed.Time(t)
 		t.Parallel()
 		replacesOneThatHangs(t, false)
 	})
@@ -436,9 +433,7 @@ func replacesOneThatHangs(t *testing.T, restart bool) {
 // hang stops a process until it gets SIGCONT, at the latest at the end of the test.
 func hang(t *testing.T, pid int) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("a process that hangs is noticed after seconds")
-	}
+	testneed.Time(t)
 	if err := unix.Kill(pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}

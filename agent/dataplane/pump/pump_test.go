@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"orch/internal/testneed"
 )
 
 // rig is a pump between a port and a server. It is the Call of all clients.
@@ -50,9 +52,8 @@ func newRig(t *testing.T, host string) *rig {
 	r := &rig{T: t, pump: &Pump{Loops: 2}, ended: make(chan struct{}, 1000), diverted: make(chan diversion, 10)}
 	for _, l := range []**net.TCPListener{&r.port, &r.server} {
 		var err error
-		if *l, err = net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(host)}); err != nil {
-			t.Skip(err) // a host without IPv6
-		}
+		*l, err = net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(host)})
+		testneed.Machine(t, "the address "+host, err == nil)
 		t.Cleanup(func() { (*l).Close() })
 	}
 	t.Cleanup(r.pump.Close)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"orch/agent/dataplane/sockets"
+	"orch/internal/testneed"
 )
 
 func TestHolder(t *testing.T) {
@@ -16,9 +17,7 @@ func TestHolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, err := net.ListenPacket("udp", "[::1]:0")
-	if err != nil {
-		t.Skip("no IPv6 here")
-	}
+	testneed.Machine(t, "the address ::1", err == nil)
 	defer c.Close()
 	me := fmt.Sprintf("(pid %d)", os.Getpid())
 	port := uint32(l.Addr().(*net.TCPAddr).Port)

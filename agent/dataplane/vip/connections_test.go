@@ -2,6 +2,7 @@ package vip
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // Idle connections to one task are reset, whatever the family of their sockets, and all others stay.
@@ -22,9 +24,9 @@ func TestReset(t *testing.T) {
 	inside := func(do func() error) {
 		t.Helper()
 		var err error
-		if n.do(func() { err = do() }); errors.Is(err, errors.ErrUnsupported) {
-			t.Skip(err)
-		} else if err != nil {
+		n.do(func() { err = do() })
+		testneed.Machine(t, fmt.Sprint("a kernel that supports it: ", err), !errors.Is(err, errors.ErrUnsupported))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // namespaces returns the paths of n new network namespaces.
@@ -64,9 +65,7 @@ func tasksOn(paths []string, virtuals []*api.Virtual) (all []*api.Namespace) {
 
 // A thousand services on one network work for each of 200 tasks.
 func TestManyServices(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes seconds")
-	}
+	testneed.Time(t)
 	paths := namespaces(t, 200)
 	a := &Addresses{Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}
 	all := services(1000)

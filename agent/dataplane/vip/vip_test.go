@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // namespace is a network namespace whose loopback link has some addresses; run takes
@@ -27,12 +27,7 @@ type namespace struct {
 }
 
 func newNamespace(t testing.TB, addresses ...string) *namespace {
-	if os.Geteuid() != 0 {
-		if os.Getenv("CI") != "" {
-			t.Fatal("this test requires root")
-		}
-		t.Skip("this test requires root")
-	}
+	testneed.Root(t)
 	n := &namespace{run: make(chan func())}
 	made := make(chan error)
 	go func() { // its thread is the namespace's, and ends with it

@@ -18,6 +18,7 @@ import (
 
 	"orch/engine/api"
 	"orch/internal/child"
+	"orch/internal/testneed"
 )
 
 func TestMain(m *testing.M) {
@@ -28,19 +29,12 @@ func TestMain(m *testing.M) {
 // userspace returns a device that has a process, and removes it after the test.
 func userspace(t *testing.T) *Mesh {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		if os.Getenv("CI") != "" {
-			t.Fatal("this test requires root")
-		}
-		t.Skip("this test requires root")
-	}
+	testneed.Root(t)
 	m, err := Open(t.TempDir(), t.TempDir(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.Kind() != "userspace" {
-		t.Skip("the kernel has WireGuard: no process can hang")
-	}
+	testneed.Machine(t, "a kernel without WireGuard, so that a process runs it", m.Kind() == "userspace")
 	t.Cleanup(func() {
 		if err := Remove(context.Background(), m.name); err != nil {
 			t.Error(err)

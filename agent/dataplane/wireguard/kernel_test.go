@@ -13,6 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 const insideNamespace = "ORCH_TEST_INSIDE_NAMESPACE"
@@ -56,12 +57,9 @@ func TestKernelPeersMoveAtOnce(t *testing.T) {
 
 // runInNamespace runs the calling test again in a network namespace of its own, if the kernel has WireGuard.
 func runInNamespace(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test requires root")
-	}
-	if kind, err := kindOf(Name(t.TempDir())); err != nil || kind != "kernel" {
-		t.Skip("the kernel has no WireGuard")
-	}
+	testneed.Root(t)
+	kind, err := kindOf(Name(t.TempDir()))
+	testneed.Machine(t, "the kernel module wireguard", err == nil && kind == "kernel")
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

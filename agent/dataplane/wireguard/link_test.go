@@ -3,7 +3,6 @@ package wireguard
 import (
 	"fmt"
 	"net"
-	"os"
 	"runtime"
 	"testing"
 
@@ -12,17 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // Addresses and routes that a device already has aren't written again: each write would be
 // announced, and each announcement would set up the device again.
 func TestAddressesAreWrittenOnce(t *testing.T) {
-	if os.Geteuid() != 0 {
-		if os.Getenv("CI") != "" {
-			t.Fatal("this test requires root")
-		}
-		t.Skip("this test requires root")
-	}
+	testneed.Root(t)
 	runtime.LockOSThread() // never unlocked: the thread's namespace ends with it
 	ns, err := netns.New()
 	if err != nil {

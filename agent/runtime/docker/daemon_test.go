@@ -15,6 +15,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // The responses follow these sources:
@@ -42,9 +43,7 @@ func fakeDaemon(t *testing.T, version, info string) *Runtime {
 	}))
 	t.Cleanup(server.Close)
 	secrets, err := os.MkdirTemp("/dev/shm", "orch-test-")
-	if err != nil {
-		t.Skipf("this test needs a tmpfs at /dev/shm: %v", err)
-	}
+	testneed.That(t, "a tmpfs at /dev/shm", err)
 	t.Cleanup(func() { os.RemoveAll(secrets) })
 	r, err := New(Config{Host: "tcp://" + server.Listener.Addr().String(), SecretsDir: secrets})
 	if err != nil {

@@ -26,22 +26,21 @@ import (
 	"orch/agent/task"
 	"orch/agent/worker"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 var _ worker.Runtime = (*docker.Runtime)(nil)
 
 // daemon returns a client of Docker after importing an image with the suite's program, and other programs of this host.
 func daemon(t testing.TB, programs ...string) (c *client.Client, cluster, ref, secrets string) {
-	if testing.Short() {
-		t.Skip("runs containers: not with -short")
-	}
+	testneed.Time(t)
 	c, err := client.NewClientWithOpts(client.FromEnv, client.WithAPIVersionNegotiation())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
 	_, err = c.Ping(t.Context())
-	runtimetest.Need(t, err == nil, "a Docker daemon")
+	testneed.That(t, "a Docker daemon", err)
 	prog, err := os.ReadFile(runtimetest.Build(t))
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +111,7 @@ func open(t testing.TB, cluster, secrets string) *docker.Runtime {
 func TestConformance(t *testing.T) {
 	c, cluster, ref, secrets := daemon(t)
 	runtimetest.Run(t, runtimetest.Fixture{
-		Cluster: cluster, Image: ref, Prog: "/prog", Limits: true, Root: true, Args: []string{cluster, secrets},
+		Cluster: cluster, Image: ref, Prog: "/prog", Root: true, Args: []string{cluster, secrets},
 		New: func(t *testing.T) worker.Runtime { return open(t, cluster, secrets) },
 		Left: func(t *testing.T) (left []string) {
 			ours := filters.NewArgs(filters.Arg("label", "orch.cluster="+cluster))

@@ -14,9 +14,9 @@ import (
 
 	"orch/agent/image/registrytest"
 	"orch/agent/runtime/docker"
-	"orch/agent/runtime/runtimetest"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // node is a runtime on the real Docker, with a registry and a Docker configuration of its own.
@@ -29,15 +29,13 @@ type node struct {
 }
 
 func newNode(t *testing.T, auth registrytest.Auth) node {
-	if testing.Short() {
-		t.Skip("pulls images: not with -short")
-	}
+	testneed.Time(t)
 	c, err := client.NewClientWithOpts(client.FromEnv, client.WithAPIVersionNegotiation())
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, err = c.Ping(t.Context())
-	runtimetest.Need(t, err == nil, "a Docker daemon")
+	testneed.That(t, "a Docker daemon", err)
 	secrets, err := os.MkdirTemp("/dev/shm", "orch-test-")
 	if err != nil {
 		t.Fatal(err)

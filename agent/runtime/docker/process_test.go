@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"orch/agent/runtime/docker"
-	"orch/agent/runtime/runtimetest"
 	"orch/agent/task"
 	"orch/agent/worker"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 var _ worker.Finder = (*docker.Runtime)(nil)
@@ -47,7 +47,9 @@ func TestProcessesOfContainers(t *testing.T) {
 	o := start("runs", waiting(ref))
 	pid := o.Processes.PID
 	group, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
-	runtimetest.Need(t, strings.Contains(string(group), o.RuntimeID), "a Docker daemon whose processes are visible")
+	if !strings.Contains(string(group), o.RuntimeID) {
+		testneed.That(t, "a Docker daemon on this machine", errors.New("the container's process isn't visible"))
+	}
 	if known, found := rt.Find(o.RuntimeID, pid), rt.Find(o.RuntimeID, 0); known != pid || found != pid {
 		t.Errorf("found the processes %d and %d, want %d", known, found, pid)
 	}

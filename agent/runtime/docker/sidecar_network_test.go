@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 // TestHoldProgram runs the program that keeps a network, as far as this machine can.
@@ -16,9 +18,7 @@ func TestHoldProgram(t *testing.T) {
 		t.Error("s390x has a program")
 	}
 	program, err := holdProgram(runtime.GOARCH)
-	if err != nil {
-		t.Skip(err)
-	}
+	testneed.Machine(t, "an amd64 or arm64 processor", err == nil)
 	file := filepath.Join(t.TempDir(), "hold")
 	if err := os.WriteFile(file, program, 0o700); err != nil {
 		t.Fatal(err)

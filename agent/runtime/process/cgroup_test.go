@@ -1,27 +1,30 @@
 package process
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"slices"
 	"syscall"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 // If a thread of this program joins a task's cgroup to start a process there, this
 // program must not count as one of the task's processes, as those get killed.
 func TestAThreadInTheCgroupIsNoneOfItsProcesses(t *testing.T) {
-	if os.Geteuid() != 0 || unified() {
-		t.Skip("needs root and cgroups of version 1: with version 2 no thread joins")
+	if unified() {
+		return // with cgroups of version 2, no thread joins
 	}
+	testneed.Root(t)
 	l := limits{Name: "test-threads"}
-	if made, err := l.create(); err != nil || !made {
-		t.Skipf("no cgroup can be made: %v", err)
-	}
+	made, err := l.create()
+	testneed.Machine(t, fmt.Sprint("the right to create a cgroup: ", err), err == nil && made)
 	t.Cleanup(l.remove)
 	cmd := exec.Command("sleep", "1000")
 	var got []int
-	err := inTask(&launch{Cgroup: l}, true, func() error { return nil }, func(*syscall.SysProcAttr) error {
+	err = inTask(&launch{Cgroup: l}, true, func() error { return nil }, func(*syscall.SysProcAttr) error {
 		if err := cmd.Start(); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package process
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"orch/agent/runtime/proctree"
+	"orch/internal/testneed"
 )
 
 func forkingShell() *exec.Cmd { return exec.Command("sh", "-c", "while :; do /bin/true; done") }
@@ -90,9 +92,7 @@ func TestUnifiedFreezer(t *testing.T) {
 		root += "/unified"
 	}
 	dir, err := os.MkdirTemp(root, "orch-test-")
-	if err != nil {
-		t.Skipf("cannot create a cgroup of version 2: %v", err)
-	}
+	testneed.Machine(t, fmt.Sprint("the right to create a cgroup of version 2: ", err), err == nil)
 	t.Cleanup(func() {
 		require.NoError(t, until(context.Background(), func() bool { return unix.Rmdir(dir) != unix.EBUSY }))
 	})

@@ -8,13 +8,12 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // orch's data folder is private. A task of another user reaches its own folders in it, and nothing else.
 func TestAnotherUserInAPrivateDataFolder(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can switch users")
-	}
+	testneed.Root(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -43,7 +43,7 @@ func TestConformance(t *testing.T) {
 	t.Cleanup(func() { os.RemoveAll(secrets) })
 	cluster := filepath.Base(secrets)
 	runtimetest.Run(t, runtimetest.Fixture{
-		Cluster: cluster, Prog: prog, Limits: true, Root: os.Geteuid() == 0, Args: []string{cluster, dir, secrets},
+		Cluster: cluster, Prog: prog, Root: os.Geteuid() == 0, Args: []string{cluster, dir, secrets},
 		New: func(t *testing.T) worker.Runtime {
 			rt, err := process.New(process.Config{Cluster: cluster, Dir: dir, SecretsDir: secrets})
 			if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 func TestScopeName(t *testing.T) {
@@ -44,9 +45,8 @@ func TestTasksDoNotInheritTheOOMScore(t *testing.T) {
 		return strings.TrimSpace(string(text))
 	}
 	own := score(os.Getpid())
-	if n, _ := strconv.Atoi(own); n > 0 {
-		t.Skip("this process may be unable to lower its score to 0")
-	}
+	n, _ := strconv.Atoi(own)
+	testneed.Machine(t, "the right to lower its OOM score to 0", n <= 0)
 	if err := os.WriteFile(oomScorePath(os.Getpid()), []byte("300"), 0); err != nil {
 		t.Fatal(err)
 	}

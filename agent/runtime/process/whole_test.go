@@ -8,12 +8,11 @@ import (
 	"orch/agent/runtime/process"
 	"orch/agent/runtime/runtimetest"
 	"orch/agent/worker"
+	"orch/internal/testneed"
 )
 
 func TestWholeOutput(t *testing.T) {
-	if testing.Short() {
-		t.Skip("reads slowly: not with -short")
-	}
+	testneed.Time(t)
 	dir := t.TempDir()
 	secrets, err := os.MkdirTemp("/dev/shm", "orch-test-")
 	if err != nil {

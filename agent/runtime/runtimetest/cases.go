@@ -352,7 +352,6 @@ func users(s *suite) {
 
 func memory(s *suite) {
 	s.needRoot()
-	Need(s.T, s.f.Limits, "cgroups")
 	t := s.task("alloc=200", "exit=0")
 	t.Spec.Resources = &api.Resources{MemoryLimit: 64 << 20}
 	o, _ := s.run(t)

@@ -17,6 +17,7 @@ import (
 	"orch/agent/task"
 	"orch/agent/worker"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // Fixture describes the runtime to test.
@@ -25,26 +26,12 @@ type Fixture struct {
 	New     func(t *testing.T) worker.Runtime // returns a new instance, as after a restart of the agent
 	Image   string                            // of TaskSpec; empty for runtime process
 	Prog    string                            // path in a task of the program from Build
-	Limits  bool                              // memory limits can be enforced
 	Root    bool                              // tasks may have another user, mounts and files anywhere
 	// Args let another process open the runtime: see Main.
 	Args []string
 	// Left returns what still exists of the cluster on the host after all tasks have
 	// been removed.
 	Left func(t *testing.T) []string
-}
-
-// Need skips the test if a requirement is not met. If CI is set, it fails the test
-// instead, as CI must meet all requirements.
-func Need(t testing.TB, ok bool, what string) {
-	t.Helper()
-	if ok {
-		return
-	}
-	if os.Getenv("CI") != "" {
-		t.Fatal("CI lacks what this test needs: " + what)
-	}
-	t.Skip("this test needs " + what)
 }
 
 // Build builds the suite's static test program in a temporary folder and returns its
@@ -121,12 +108,11 @@ type suite struct {
 	made []string // ids of the tasks from task
 }
 
-// needRoot skips a case for a runtime that can't run it without root. That is no failure in CI, which runs the suite
-// both as root and as another user.
+// needRoot skips a case for a runtime that can't run it without root.
 func (s *suite) needRoot() {
 	s.Helper()
 	if !s.f.Root {
-		s.Skip("this runtime needs root for that")
+		testneed.Root(s)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"orch/agent/task"
 	"orch/agent/volume"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // The cases for volume.Runtime, and for the claims of tasks.
@@ -124,9 +125,7 @@ func goneFolder(s *suite) {
 }
 
 func createdFolder(s *suite) {
-	if os.Geteuid() != 0 {
-		s.Skip("the folder would belong to root, so the test couldn't remove it")
-	}
+	testneed.Root(s)
 	folder := filepath.Join(s.TempDir(), "new", "data")
 	t := s.task("write=/suite-data/x")
 	t.Spec.Mounts = []*api.Mount{{Type: api.MountBind, Source: folder, Target: "/suite-data", Create: true}}

@@ -10,6 +10,7 @@ import (
 
 	"orch/agent/runtime/taskfiles"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 const id = "tick/influxdb.1#3"
@@ -18,9 +19,7 @@ const id = "tick/influxdb.1#3"
 func open(t *testing.T) (d *taskfiles.Dir, root string) {
 	t.Helper()
 	root, err := os.MkdirTemp("/dev/shm", "orch-test-")
-	if err != nil {
-		t.Skipf("this test needs a tmpfs at /dev/shm: %v", err)
-	}
+	testneed.That(t, "a tmpfs at /dev/shm", err)
 	t.Cleanup(func() { os.RemoveAll(root) })
 	if d, err = taskfiles.Open(root, ""); err != nil {
 		t.Fatal(err)
@@ -104,9 +103,7 @@ func TestRemove(t *testing.T) {
 }
 
 func TestOwner(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test needs root")
-	}
+	testneed.Root(t)
 	d, _ := open(t)
 	paths, err := d.Write(id, 1234, 1235, []*api.TaskFile{{Name: "key", Secret: true}})
 	if err != nil {
@@ -120,9 +117,7 @@ func TestOwner(t *testing.T) {
 }
 
 func TestOpenRefusesTheFolderOfAnotherUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test needs root")
-	}
+	testneed.Root(t)
 	_, root := open(t)
 	if err := os.Chown(root, 1234, 1234); err != nil {
 		t.Fatal(err)

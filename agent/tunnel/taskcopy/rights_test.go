@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 func archiveOf(t *testing.T, entries ...tar.Header) io.Reader {
@@ -22,9 +24,7 @@ func archiveOf(t *testing.T, entries ...tar.Header) io.Reader {
 
 // containerUser returns a user, and a folder of root in which "home" and the links in it are that user's.
 func containerUser(t *testing.T) (*Owner, string) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can give files to other users")
-	}
+	testneed.Root(t)
 	dir := folder(t, "etc/ etc/passwd=old home/ home/f=old home/etc>../etc home/new>../etc/new home/self>. link>etc")
 	for _, name := range []string{"", "etc", "new", "self"} {
 		must(t, os.Lchown(dir+"/home/"+name, 1234, 1235))

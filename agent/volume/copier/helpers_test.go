@@ -19,6 +19,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"orch/internal/testneed"
 )
 
 func TestMain(m *testing.M) {
@@ -142,25 +144,22 @@ func needSkipping(t *testing.T, dir string) {
 	d, err := openTop(dir)
 	require.NoError(t, err)
 	defer d.close()
-	if !(stampChecker{}).isReliable(d.fd, inode{}) {
-		t.Skip("the temporary folder is not on ext4, XFS or Btrfs")
-	}
+	testneed.Machine(t, "a temporary folder on ext4, XFS or Btrfs", stampChecker{}.isReliable(d.fd, inode{}))
 }
 
 // mount returns a new file system, or skips the test.
 func mount(t *testing.T, kind, size string) string {
+	testneed.Root(t)
 	dir := t.TempDir()
 	args := []string{"-t", kind, "-o", "size=" + size, kind, dir}
 	if kind != "tmpfs" {
 		image := t.TempDir() + "/image"
-		if err := exec.Command("sh", "-c", `truncate -s $1 $2 && mkfs.$0 -q $2`, kind, size, image).Run(); err != nil {
-			t.Skipf("cannot create a file system with mkfs.%s: %v", kind, err)
-		}
+		testneed.Programs(t, "mkfs."+kind)
+		require.NoError(t, exec.Command("sh", "-c", `truncate -s $1 $2 && mkfs.$0 -q $2`, kind, size, image).Run())
 		args = []string{"-o", "loop", image, dir}
 	}
-	if out, err := exec.Command("mount", args...).CombinedOutput(); err != nil {
-		t.Skipf("cannot mount %s: %s", kind, out)
-	}
+	out, err := exec.Command("mount", args...).CombinedOutput()
+	testneed.Machine(t, "a kernel that lets it mount "+kind+": "+string(out), err == nil)
 	t.Cleanup(func() { require.NoError(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	return dir
 }

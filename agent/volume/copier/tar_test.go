@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"orch/internal/testneed"
 )
 
 func archiveOf(t *testing.T, headers ...tar.Header) []byte {
@@ -91,9 +93,8 @@ func TestAFileThatShrinksLeavesAValidArchive(t *testing.T) {
 }
 
 func TestArchivesAreExchangedWithGNUTar(t *testing.T) {
-	if version, _ := exec.Command("tar", "--version").Output(); !bytes.Contains(version, []byte("GNU tar")) {
-		t.Skip("needs GNU tar")
-	}
+	version, _ := exec.Command("tar", "--version").Output()
+	testneed.Machine(t, "GNU tar", bytes.Contains(version, []byte("GNU tar")))
 	p := newPair(t)
 	sparse := "/" + strings.Repeat("long", 40) + "/sparse"
 	write(t, p.source+sparse, []byte("start"))

@@ -13,6 +13,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/internal/shellwords"
+	"orch/internal/testneed"
 )
 
 func TestMain(m *testing.M) { os.Exit(e2e.Main(m)) }
@@ -21,7 +22,7 @@ func TestMain(m *testing.M) { os.Exit(e2e.Main(m)) }
 // start the children that evaluate playbooks, so the program is linked to start them through the script, too.
 func emulated(t *testing.T) string {
 	const emulator = "qemu-aarch64"
-	e2e.Requires(t, emulator)
+	testneed.Programs(t, emulator)
 	qemu, err := exec.LookPath(emulator) // children have no PATH
 	require.NoError(t, err)
 	dir := t.TempDir()

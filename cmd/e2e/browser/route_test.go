@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"orch/cmd/e2e"
+	"orch/internal/testneed"
 
 	"github.com/chromedp/chromedp"
 	"golang.org/x/net/websocket"
@@ -38,7 +39,7 @@ func site() http.Handler {
 
 // A browser that trusts the cluster's CA, and nothing else, uses a route like any site.
 func TestBrowser(t *testing.T) {
-	e2e.Requires(t, "chromium", "certutil")
+	testneed.Programs(t, "chromium", "certutil")
 	c, plain, secure := e2e.NewLocal(t), e2e.FreePort(t), e2e.FreePort(t)
 	server := httptest.NewServer(site()) // in the place of the task's own
 	defer server.Close()

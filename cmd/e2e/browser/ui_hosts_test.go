@@ -11,13 +11,14 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
+	"orch/internal/testneed"
 	"orch/internal/wake"
 )
 
 // An operator clicks through all views of a cluster of three during a canary and after a failed release. Then the
 // leader's node is lost. On a phone, the operator finds out why a service is down, and promotes the canary.
 func TestUIOnHosts(t *testing.T) {
-	e2e.Requires(t, "chromium", "restic")
+	testneed.Programs(t, "chromium", "restic")
 	w := e2e.NewWorld(t)
 	lead, rest := w.Leader()
 	h := rest[0]

@@ -18,6 +18,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/engine/security/login/testprovider"
+	"orch/internal/testneed"
 )
 
 // page is the cluster's page in a browser.
@@ -129,7 +130,7 @@ const promoteButton = "input[value=promote] ~ button"
 
 // The page shows a rollout as it happens, and the operator steers it from there.
 func TestUI(t *testing.T) {
-	e2e.Requires(t, "chromium")
+	testneed.Programs(t, "chromium")
 	c := e2e.NewLocal(t)
 	path := c.Write("shop.star", `
 load("@orch//rollout.star", "canary")
@@ -195,7 +196,7 @@ stack("shop", services = [web])`)
 // A team gets buttons only for its own stack, once it has the grants. It rolls back a canary that waits, and then the
 // version before that, without the strategy.
 func TestUIOfATeam(t *testing.T) {
-	e2e.Requires(t, "chromium")
+	testneed.Programs(t, "chromium")
 	c := e2e.NewLocal(t)
 	path := c.Write("shop.star", `
 load("@orch//rollout.star", "canary")
@@ -264,7 +265,7 @@ func sharedPage(t *testing.T, host, address string) *page {
 
 // Operators log in to the cluster's page with their accounts, and have their own rights there.
 func TestUIWithAccounts(t *testing.T) {
-	e2e.Requires(t, "chromium")
+	testneed.Programs(t, "chromium")
 	c, port := e2e.NewLocal(t), fmt.Sprint(e2e.FreePort(t))
 	provider := &testprovider.Provider{Mode: testprovider.Okta, Client: testprovider.Client{
 		ID: "orch", Redirects: []string{"https://orch.test:" + port + "/callback"},

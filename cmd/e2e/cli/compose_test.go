@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"orch/cmd/e2e"
+	"orch/internal/testneed"
 
 	"github.com/rogpeppe/go-internal/txtar"
 )
@@ -70,7 +71,7 @@ services:
 // TestComposeProjects deploys the projects of testdata/compose with real programs. A project's file "logs" has what its
 // services must print, after the one in "request" has gone through its route.
 func TestComposeProjects(t *testing.T) {
-	e2e.Requires(t, "docker", "busybox", "redis-server", "pg_ctlcluster")
+	testneed.Programs(t, "docker", "busybox", "redis-server", "pg_ctlcluster")
 	c := e2e.NewLocal(t)
 	image := strings.TrimSuffix(suiteImage(t), "1") + "box"
 	if out, err := e2e.Command(t, "sh", "testdata/compose/image.sh", image).CombinedOutput(); err != nil {

@@ -12,6 +12,7 @@ import (
 	"orch/agent/image/registrytest"
 	"orch/agent/runtime/runtimetest"
 	"orch/cmd/e2e"
+	"orch/internal/testneed"
 )
 
 // A rollout waits as long as the health check that an image declares fails, unless the service wants no check.
@@ -105,7 +106,7 @@ func TestFlagsOfDocker(t *testing.T) {
 // A stack is deployed from a registry whose tag moves, and which then fails.
 func TestImagesFromARegistry(t *testing.T) {
 	c := e2e.NewLocal(t)
-	runtimetest.Need(t, exec.Command("docker", "version").Run() == nil, "Docker's daemon and its command")
+	testneed.That(t, "Docker's daemon and its command", exec.Command("docker", "version").Run())
 	program, err := os.ReadFile(runtimetest.Build(t))
 	e2e.Must(t, err)
 	r := registrytest.Start(registrytest.Config{Auth: registrytest.Token})
@@ -148,7 +149,7 @@ stack(param("name"), services = [service("web", image = "`+image+`", pull = para
 // containers use it.
 func suiteImage(t *testing.T) (ref string) {
 	t.Helper()
-	runtimetest.Need(t, exec.Command("docker", "version").Run() == nil, "Docker's daemon and its command")
+	testneed.That(t, "Docker's daemon and its command", exec.Command("docker", "version").Run())
 	ref = fmt.Sprintf("orch-%s-%d:1", strings.ToLower(t.Name()), os.Getpid())
 	load := e2e.Command(t, "sh", "-c", `tar -c -C "$0" prog | docker import - "$1"`,
 		filepath.Dir(runtimetest.Build(t)), ref)

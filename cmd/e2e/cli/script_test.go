@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"orch/cmd/e2e"
+	"orch/internal/testneed"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
@@ -21,14 +22,13 @@ import (
 // TestScript runs testdata/script/*.txtar: what an operator types, and the expected output. Each script has a cluster
 // of its own, on plain processes.
 func TestScript(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs real daemons: not with -short")
-	}
+	testneed.Time(t)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
 		Setup: func(e *testscript.Env) error {
 			home := filepath.Join(e.WorkDir, "home")
+			e.Values[testKey{}] = e.T()
 			e.Setenv("ORCH_HOME", home)
 			e.Setenv("HOME", e.WorkDir)
 			e.Setenv("PATH", filepath.Dir(e2e.Orch())+string(filepath.ListSeparator)+os.Getenv("PATH"))
@@ -50,6 +50,7 @@ func TestScript(t *testing.T) {
 			return exec.Command("id", "-un").Run() == nil, nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"needs":      needs,
 			"exits":      exits,
 			"eventually": eventually,
 			"tasks":      tasks,
@@ -62,6 +63,17 @@ func TestScript(t *testing.T) {
 			"serves":     serves,
 		},
 	})
+}
+
+// testKey is the key of a script's test among its values.
+type testKey struct{}
+
+// needs PROGRAM... skips the script if a program is missing.
+func needs(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) == 0 {
+		ts.Fatalf("usage: needs PROGRAM...")
+	}
+	testneed.Programs(ts.Value(testKey{}).(testing.TB), args...)
 }
 
 // exits CODE PROGRAM ARG... runs a program that must end with this exit code.

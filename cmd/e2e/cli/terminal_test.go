@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"orch/cmd/e2e"
+	"orch/internal/testneed"
 )
 
 // orch top on a terminal of 80 by 24 characters.
 func TestTopInTmux(t *testing.T) {
-	e2e.Requires(t, "tmux")
+	testneed.Programs(t, "tmux")
 	c := e2e.NewLocal(t)
 	c.Orch("run", "-d", c.Write("s.star", `stack("s", services = [service(name, command = ["sleep", "987345"],
     update = rollout(monitor = "0s")) for name in ["app%d" % i for i in range(10)] + ["zebra"]])`))

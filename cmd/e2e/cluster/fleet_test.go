@@ -15,6 +15,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/clients"
+	"orch/internal/testneed"
 )
 
 // fleet has several hosts of the real program on this machine, each with a data folder and a port of its own. Tasks are
@@ -28,9 +29,7 @@ type fleet struct {
 }
 
 func newFleet(t *testing.T) *fleet {
-	if testing.Short() {
-		t.Skip("runs real daemons: not with -short")
-	}
+	testneed.Time(t)
 	t.Parallel()
 	f := &fleet{T: t, dir: t.TempDir(), address: map[string]string{}, word: fmt.Sprint(960000000 + rand.IntN(1000000))}
 	f.program = e2e.Orch()

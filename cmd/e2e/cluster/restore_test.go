@@ -9,11 +9,12 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/internal/restic"
+	"orch/internal/testneed"
 )
 
 // A host with another name restores the cluster from a copy of its target. One of two volumes has no backup.
 func TestRestoreFromATarget(t *testing.T) {
-	e2e.Requires(t, "restic")
+	testneed.Programs(t, "restic")
 	f := newFleet(t)
 	path := func(name string) string { return filepath.Join(f.dir, name) }
 	f.init("old")

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"orch/internal/testneed"
 )
 
 // limitFiles limits how many more files a host's daemon can open. It returns a function that lifts the limit.
@@ -97,12 +99,8 @@ func TestLeaderWithFullDisk(t *testing.T) {
 		if err := os.Mkdir(f.home(name), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := syscall.Mount("orch-test", f.home(name), "tmpfs", 0, "size=64m"); err != nil {
-			if os.Getenv("CI") != "" {
-				t.Fatal("CI must be able to mount a tmpfs: ", err)
-			}
-			t.Skip("this test mounts a tmpfs, which needs root: ", err)
-		}
+		err := syscall.Mount("orch-test", f.home(name), "tmpfs", 0, "size=64m")
+		testneed.That(t, "the right to mount a tmpfs", err)
 		t.Cleanup(func() {
 			f.kill(name) // its lock file is in the folder that is removed
 			_ = syscall.Unmount(f.home(name), syscall.MNT_DETACH)

@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"orch/cmd/e2e"
+	"orch/internal/testneed"
 )
 
 // A volume comes back from its backup on another node, although its task may still run on the lost one. When that node
 // returns, it stops the task and keeps its data.
 func TestRecoverVolume(t *testing.T) {
-	e2e.Requires(t, "restic")
+	testneed.Programs(t, "restic")
 	f := newFleet(t)
 	f.init("n1")
 	f.join("n2", "n1", f.token("n1", "worker"))

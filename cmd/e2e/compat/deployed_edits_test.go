@@ -10,13 +10,12 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // An edit of app.txtar replaces only the tasks that it is about, and once it is deployed, nothing is left to do.
 func TestEditReplacesOnlyItsService(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it deploys many times")
-	}
+	testneed.Time(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ file, old, new, replaced, note string }{
 		"command":      {"compose.yml", "command: sleep 99999", "command: sleep 9", "plain", "runs through sh"},

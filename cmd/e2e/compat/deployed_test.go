@@ -20,6 +20,7 @@ import (
 	"orch/cmd/e2e"
 	"orch/engine/api"
 	"orch/engine/simulate"
+	"orch/internal/testneed"
 	"orch/playbooks/eval"
 )
 
@@ -102,9 +103,7 @@ var correctedRoutes = strings.Fields(`
 	5521930/golden-traefik_v1`)
 
 func TestUnchangedFilesPlanNoChange(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it plans more than a hundred files")
-	}
+	testneed.Time(t)
 	t.Parallel()
 	for _, release := range deployedReleases(t) {
 		dir, refused := unpackDeployed(t, release), "\n"+e2e.Read(t, "testdata/deployed/"+release+".refused")

@@ -27,7 +27,8 @@ func TestVolumesAreMigrated(t *testing.T) {
 		}
 		before, n := f.View(), f.View().Nodes()[0]
 		if before.Cluster().VolumesRecorded {
-			t.Skip("the release has rows of its own")
+			require.Empty(t, due(), "the release has rows of its own")
+			return
 		}
 		require.Empty(t, due(), "an engine of the release couldn't apply it")
 		propose(&api.Command{Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Version: state.CommandSet}}})

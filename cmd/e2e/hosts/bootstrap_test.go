@@ -14,6 +14,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
+	"orch/internal/testneed"
 )
 
 // operator has a folder with an inventory, keys and contexts.
@@ -71,15 +72,8 @@ func bootstrapHosts(t *testing.T, n int) (*testhosts.Set, *operator) {
 
 func sshHosts(t *testing.T, n int, docker bool) (*testhosts.Set, *operator) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("hosts take seconds")
-	}
-	if err := testhosts.Missing(); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	testneed.Time(t)
+	testneed.That(t, "test hosts", testhosts.Missing())
 	set, err := testhosts.Up(t.Context(), n, testhosts.Options{SSH: true, Docker: docker})
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
+	"orch/internal/testneed"
 )
 
 // TestComposeRunsAlike runs the projects in testdata/compose with docker-compose and with orch, first on one machine
@@ -22,7 +23,7 @@ import (
 // Its file "sees" has what they are under Compose, so that a broken probe can't pass. Its file "notes" has lines
 // NAME: REGEXP. A value may only differ under orch if orch prints something that matches.
 func TestComposeRunsAlike(t *testing.T) {
-	e2e.Requires(t, "busybox", "docker-compose")
+	testneed.Programs(t, "busybox", "docker-compose")
 	w := newHosts(t, testhosts.Options{Docker: true})
 	peer, first, second := w.Hosts[0], w.Hosts[1], w.Hosts[2]
 	lib, err := filepath.Abs("testdata/compose/lib.sh")

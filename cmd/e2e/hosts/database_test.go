@@ -1,23 +1,18 @@
 package hosts
 
 import (
-	"os"
 	"testing"
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
 	"orch/cmd/internal/testhosts/database"
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // PostgreSQL runs under load while it is moved and backed up. `make bench-cluster` tries each fault at each step.
 func TestDatabase(t *testing.T) {
-	if err := database.Missing(); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	testneed.That(t, "a database", database.Missing())
 	w := newHosts(t, testhosts.Options{Docker: true, SSH: true})
 	w.Form()
 	db, err := database.Start(t.Context(), w.Set, w.Program(), 10)
@@ -55,7 +50,7 @@ func (w *world) movesDatabase(db *database.Database) {
 // restoresDatabase backs the database up over SFTP, verifies the backup on another host, and restores it.
 func (w *world) restoresDatabase(db *database.Database) {
 	t := w.T
-	e2e.Requires(t, "restic")
+	testneed.Programs(t, "restic")
 	ctx, first := t.Context(), w.Hosts[0]
 	at, err := db.Place(ctx)
 	e2e.Must(t, err)

@@ -11,6 +11,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
+	"orch/internal/testneed"
 )
 
 // shopImage is the application of the recipes. Like a real one, it creates its schema in a database that has none, and
@@ -24,7 +25,7 @@ ENTRYPOINT psql "$DATABASE_URL" -c 'CREATE TABLE orders(id int)'; exec sleep 999
 // folders of versions 17 and 18. For a real change of version, ORCH_TEST_NEW_POSTGRES names an archive of `docker save`
 // with a newer one as postgres:18.
 func TestDatabaseRecipes(t *testing.T) {
-	e2e.Requires(t, "restic", "busybox", "setpriv", "openssl", "pg_ctlcluster")
+	testneed.Programs(t, "restic", "busybox", "setpriv", "openssl", "pg_ctlcluster")
 	r := newRecipes(t)
 	r.follow("Database recipes")
 	r.prints("CREATE TABLE", "logs", "shop/web")

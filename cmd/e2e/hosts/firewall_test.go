@@ -3,12 +3,12 @@ package hosts
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
+	"orch/internal/testneed"
 )
 
 const firewalledText = `networks = [network("default"), network("bare", encrypted = False),
@@ -27,13 +27,7 @@ stack("walled", services = [
 // firewalled: n1 runs ufw, n2 firewalld, and n3 a hand-written ruleset, each with the commands of the manual. The first
 // two keep their firewalls.
 func (w *world) firewalled() {
-	for _, program := range []string{"ufw", "firewalld", "dbus-daemon"} {
-		if _, err := exec.LookPath(program); err != nil && os.Getenv("CI") != "" {
-			w.Fatal(err)
-		} else if err != nil {
-			w.Skip(err)
-		}
-	}
+	testneed.Programs(w, "ufw", "firewalld", "dbus-daemon")
 	n1, n2, n3 := w.Hosts[0], w.Hosts[1], w.Hosts[2]
 	w.shellOn(n1, w.manualCommands("ufw ")+"ufw --force enable")
 	e2e.Must(w.T, n2.StartFirewalld(w.Context()))

@@ -12,6 +12,7 @@ import (
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
 	"orch/internal/diskspace"
+	"orch/internal/testneed"
 )
 
 // smallDisk is a node whose images are on a small file system, and its developer.
@@ -91,7 +92,7 @@ func (d smallDisk) release(n, size int, isPulled bool) []string {
 }
 
 func TestImagesFillADiskOnHosts(t *testing.T) {
-	e2e.Requires(t, "docker-registry")
+	testneed.Programs(t, "docker-registry")
 	d := newSmallDisk(newHosts(t, testhosts.Options{Docker: true}))
 	d.sh(d.node, "mkdir -p %[1]s %[2]s && mount --bind %[1]s %[2]s", smallFolder+"/logs", "/var/lib/orch/log-archive")
 	d.orch("cluster", "log-archive", "--size", "0", "--yes") // it has no copies, as after a minute on a full disk

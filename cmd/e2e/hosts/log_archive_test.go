@@ -9,11 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/e2e"
+	"orch/internal/testneed"
 )
 
 // The logs of containers outlive them, although their agent is killed and Docker hangs, until their node leaves.
 func TestLogArchiveOnHosts(t *testing.T) {
-	e2e.Requires(t, "busybox")
+	testneed.Programs(t, "busybox")
 	w := newWorld(t)
 	first, h := w.Hosts[0], w.Hosts[2]
 	image := filepath.Join(w.Dir, "busybox.tar")

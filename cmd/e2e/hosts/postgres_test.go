@@ -15,6 +15,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
+	"orch/internal/testneed"
 )
 
 // writerImage commits numbered rows through one connection without timeouts, and logs those that were acknowledged.
@@ -33,7 +34,7 @@ const writer = `image = "shop:2", mounts = [tmpfs("/var/lib/postgresql/data")]`
 type postgresHosts struct{ recipes }
 
 func newPostgresHosts(t *testing.T, o testhosts.Options) postgresHosts {
-	e2e.Requires(t, "restic", "apt-get", "dpkg-deb")
+	testneed.Programs(t, "restic", "apt-get", "dpkg-deb")
 	w := newHosts(t, o)
 	p := postgresHosts{recipes{preset{w, "shop", "shop/db", "shop/db-data-1"}, map[string]string{}}}
 	p.docker(w.Hosts[0], `testdata/postgres-patroni-image.sh postgres:17

@@ -11,11 +11,12 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
+	"orch/internal/testneed"
 )
 
 // The presets of @orch//database.star meet images that behave like the official ones.
 func TestPresets(t *testing.T) {
-	e2e.Requires(t, "restic", "busybox", "setpriv", "redis-server", "pg_ctlcluster")
+	testneed.Programs(t, "restic", "busybox", "setpriv", "redis-server", "pg_ctlcluster")
 	w := newHosts(t, testhosts.Options{Docker: true})
 	h, postgres := w.Hosts[0], installedPostgres(t)
 	for _, args := range [][]string{
@@ -43,7 +44,7 @@ func TestPresets(t *testing.T) {
 func installedPostgres(t *testing.T) string {
 	servers, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres") // the pattern is valid
 	if len(servers) == 0 {
-		e2e.Requires(t, "/usr/lib/postgresql/VERSION/bin/postgres")
+		testneed.Programs(t, "/usr/lib/postgresql/VERSION/bin/postgres")
 	}
 	return filepath.Dir(filepath.Dir(servers[len(servers)-1]))
 }

@@ -13,6 +13,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
+	"orch/internal/testneed"
 )
 
 // privateRegistry is Debian's docker-registry on the first host, with the user ann.
@@ -73,7 +74,7 @@ func (r privateRegistry) publish(repository string) (playbook string) {
 
 // TestRegistryLogin: nodes that never ran `docker login` pull from a registry with a password.
 func TestRegistryLogin(t *testing.T) {
-	e2e.Requires(t, "docker-registry")
+	testneed.Programs(t, "docker-registry")
 	w := newHosts(t, testhosts.Options{Docker: true})
 	r, first := newPrivateRegistry(w, "first-password"), w.Hosts[0]
 	w.Form()

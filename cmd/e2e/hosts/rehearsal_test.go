@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/e2e"
+	"orch/internal/testneed"
 )
 
 const ledgerPlaybook = `
@@ -40,7 +41,7 @@ func changeTimes(t *testing.T, dir string) map[string]int64 {
 
 // A cluster of two hosts is forked by mistake, is lost, and comes back on one host with another name and address.
 func TestRestoresOnOtherHosts(t *testing.T) {
-	e2e.Requires(t, "restic")
+	testneed.Programs(t, "restic")
 	set, o := bootstrapHosts(t, 3)
 	prod, spare := o.inventoryOf(set.Hosts[:2]...), o.file("spare.txt", set.Hosts[2].Addr+" name=spare\n")
 	onSpare := func(args ...string) []string { return append([]string{"bootstrap", "-F", o.ssh, spare}, args...) }

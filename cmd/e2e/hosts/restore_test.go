@@ -16,6 +16,7 @@ import (
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
 	"orch/cmd/internal/testhosts/database"
+	"orch/internal/testneed"
 )
 
 // destroy kills hosts at once, and starts empty ones at their addresses.
@@ -63,13 +64,8 @@ stack("db", services = [
 
 // All three hosts of a cluster are lost with their disks. A fourth one has the backups, and builds the image.
 func TestEverythingComesBackFromNothing(t *testing.T) {
-	e2e.Requires(t, "restic")
-	if err := database.Missing(); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	testneed.Programs(t, "restic")
+	testneed.That(t, "a database", database.Missing())
 	set, o := sshHosts(t, 4, true)
 	nodes, outside := set.Hosts[:3], set.Hosts[3]
 	inventory := o.inventoryOf(nodes...)
@@ -145,7 +141,7 @@ func (o *operator) interrupt(words string, args ...string) {
 }
 
 func TestRestoresOverSSH(t *testing.T) {
-	e2e.Requires(t, "restic")
+	testneed.Programs(t, "restic")
 	set, o := bootstrapHosts(t, 2)
 	inventory, target := o.inventoryOf(set.Hosts...), filepath.Join(set.Dir, "backups")
 	bootstrap := func(args ...string) []string { return append([]string{"bootstrap", "-F", o.ssh, inventory}, args...) }

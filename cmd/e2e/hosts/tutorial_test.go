@@ -17,6 +17,7 @@ import (
 	"orch/cmd/internal/testhosts"
 	"orch/engine/certs/acme/testca"
 	"orch/internal/restic/restictest"
+	"orch/internal/testneed"
 )
 
 // What the tutorial's reader replaces with their own.
@@ -38,7 +39,7 @@ var (
 
 // TestTutorial does what docs/tutorial.md says, on three hosts that have only sshd and Docker.
 func TestTutorial(t *testing.T) {
-	e2e.Requires(t, "curl", "openssl", "busybox", "setpriv", "restic")
+	testneed.Programs(t, "curl", "openssl", "busybox", "setpriv", "restic")
 	page := e2e.Read(t, e2e.Root+"/docs/tutorial.md")
 	w := e2e.NewHosts(t, testhosts.Options{Docker: true, SSH: true})
 	l := newLaptop(w)

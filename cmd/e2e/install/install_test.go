@@ -5,7 +5,6 @@ package install
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
 	"orch/cmd/internal/version"
+	"orch/internal/testneed"
 )
 
 // output runs a command that must succeed, and returns its standard output.
@@ -39,18 +39,12 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	if testing.Short() {
-		t.Skip("builds orch and starts hosts: not with -short")
-	}
+	testneed.Time(t)
 	root, err := filepath.Abs(e2e.Root)
 	require.NoError(t, err)
-	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
-		t.Skip("the source is not a Git checkout")
-	}
-	if err := testhosts.Missing(); err != nil {
-		require.Empty(t, os.Getenv("CI"), "%v", err)
-		t.Skip(err)
-	}
+	_, err = os.Stat(filepath.Join(root, ".git"))
+	testneed.Machine(t, "a Git checkout", err == nil)
+	testneed.That(t, "test hosts", testhosts.Missing())
 	e2e.Orch() // lists the sources, so that a change invalidates the cached result
 	set, err := testhosts.Up(t.Context(), 2, testhosts.Options{Docker: true, SSH: true, OwnUsr: true})
 	require.NoError(t, err)
@@ -115,9 +109,7 @@ func (w *world) planForOtherArch(t *testing.T, from, to *testhosts.Host) {
 func TestInstall(t *testing.T) {
 	w := newWorld(t)
 	t.Run("deb", func(t *testing.T) {
-		if _, err := exec.LookPath("dpkg"); err != nil {
-			t.Skip(err)
-		}
+		testneed.Programs(t, "dpkg")
 		h := w.Hosts[0]
 		w.inClone(t, "make dist PLATFORMS=linux-"+runtime.GOARCH+"; cd bin/dist; sha256sum -c SHA256SUMS")
 		install := "dpkg --no-triggers -i " + w.clone + "/bin/dist/*.deb" // the trigger indexes all man pages

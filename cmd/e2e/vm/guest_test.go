@@ -18,6 +18,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/internal/shellwords"
+	"orch/internal/testneed"
 )
 
 // patience is how long a test waits for what must happen. Software emulation on a busy machine is slow.
@@ -40,9 +41,7 @@ type guest struct {
 
 func newLab(t *testing.T) *lab {
 	l := &lab{t: t, files: os.Getenv("ORCH_VM"), dir: t.TempDir()}
-	if l.files == "" {
-		t.Skip("`make test-vm` runs this test")
-	}
+	testneed.Machine(t, "the guests that `make test-vm` prepares", l.files != "")
 	l.local(t, `[ -z "$(ip route)" ] || { echo "this test needs an empty network namespace"; exit 1; }
 		ip link set lo up; ip link add sw type bridge; ip addr add 10.79.0.1/24 dev sw; ip link set sw up`)
 	l.write(t, "ssh_config", strings.Join([]string{

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"orch/cmd/internal/socket"
+	"orch/internal/testneed"
 )
 
 // shells returns the installed POSIX shells.
@@ -24,7 +25,7 @@ func shells(t *testing.T) [][]string {
 		}
 	}
 	if len(all) == 0 {
-		t.Skip("no shell is installed")
+		testneed.Programs(t, "bash")
 	}
 	return all
 }
@@ -113,9 +114,7 @@ func TestProbeFindsLeftovers(t *testing.T) {
 
 // The supervisor restarts its child, and ends it when it is stopped.
 func TestSupervisor(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: the supervisor pauses for a second")
-	}
+	testneed.Time(t)
 	for _, s := range shells(t) {
 		dir := t.TempDir()
 		o := &Options{BinDir: dir, DataDir: dir + "/data", Hosts: []*Host{{}}}

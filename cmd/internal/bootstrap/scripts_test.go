@@ -2,22 +2,18 @@ package bootstrap
 
 import (
 	"io/fs"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 // TestShellcheck checks all shell scripts of the repository: *.sh and those in .ci.
 func TestShellcheck(t *testing.T) {
-	if _, err := exec.LookPath("shellcheck"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	testneed.Programs(t, "shellcheck")
 	root := filepath.Join("..", "..", "..")
 	var scripts []string
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

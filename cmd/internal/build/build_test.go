@@ -21,6 +21,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/internal/imagearchive"
+	"orch/internal/testneed"
 )
 
 // memory is a Store that follows the comments of engine/api/image.proto.
@@ -112,12 +113,8 @@ func (p *project) run(b *api.BuildSpec, o Options) Result {
 
 // needDocker skips a test without Docker, and removes the images that have the label of this process afterward.
 func needDocker(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it needs Docker")
-	}
-	if err := (docker{}).check(t.Context()); err != nil && os.Getenv("CI") == "" {
-		t.Skip(err)
-	}
+	testneed.Time(t)
+	testneed.That(t, "Docker", docker{}.check(t.Context()))
 	t.Cleanup(func() {
 		ids, err := docker{}.output(context.Background(), "image", "ls", "-aq", "--filter",
 			"label=orch.test="+stackName)

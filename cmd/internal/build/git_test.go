@@ -14,13 +14,12 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/testneed"
 )
 
 // checkout returns the folder "shop" with a playbook and a context in one commit, after a script has run in it.
 func checkout(t *testing.T, script string) string {
-	if _, err := exec.LookPath("git"); err != nil && os.Getenv("CI") == "" {
-		t.Skip("git is not installed")
-	}
+	testneed.Programs(t, "git")
 	top := tree{
 		"config": "[user]\nname = ann\nemail = ann@example.com\n", "shop/s.star": "", "shop/README": "",
 		"shop/app/Dockerfile": "", "shop/app/.dockerignore": "*.log",

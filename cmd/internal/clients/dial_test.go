@@ -4,9 +4,10 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 // What ssh says last is printed before the connection's end is known: the program may exit then.
@@ -17,9 +18,7 @@ func TestLastWordsOfSSH(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
-	if _, err := exec.LookPath("sleep"); err != nil {
-		t.Skip(err)
-	}
+	testneed.Programs(t, "sleep")
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

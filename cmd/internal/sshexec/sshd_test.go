@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"orch/internal/testneed"
 )
 
 // server is a real sshd on a port of its own.
@@ -27,24 +29,9 @@ type server struct {
 // needs skips the test, or fails it under CI, if a program is missing.
 func needs(t *testing.T, programs ...string) {
 	t.Helper()
-	missing := ""
-	if testing.Short() {
-		t.Skip("-short: needs " + strings.Join(programs, ", "))
-	}
-	for _, p := range programs {
-		if _, err := exec.LookPath(p); err != nil {
-			missing = p + " is not installed"
-		}
-	}
-	if os.Getuid() != 0 {
-		missing = "must run as root"
-	}
-	if missing != "" && os.Getenv("CI") == "true" {
-		t.Fatal(missing)
-	}
-	if missing != "" {
-		t.Skip(missing)
-	}
+	testneed.Time(t)
+	testneed.Root(t)
+	testneed.Programs(t, programs...)
 }
 
 // startServer starts an sshd with an ED25519 host key, and one more of each given type in the file host-TYPE.

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 func TestUnit(t *testing.T) {
@@ -16,9 +18,8 @@ func TestUnit(t *testing.T) {
 			t.Errorf("%s is missing", want)
 		}
 	}
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip(err)
-	}
+	_, err := exec.LookPath("systemd-analyze")
+	testneed.Machine(t, "the program systemd-analyze", err == nil)
 	file := filepath.Join(t.TempDir(), Name)
 	if err := os.WriteFile(file, []byte(unit), 0o644); err != nil {
 		t.Fatal(err)

@@ -14,19 +14,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"orch/internal/testneed"
 )
 
 func up(t *testing.T, n int, o Options) *Set {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("hosts take seconds")
-	}
-	if err := Missing(); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	testneed.Time(t)
+	testneed.That(t, "test hosts", Missing())
 	s, err := Up(t.Context(), n, o)
 	if err != nil {
 		t.Fatal(err)

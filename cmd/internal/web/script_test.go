@@ -2,24 +2,18 @@ package web
 
 import (
 	"context"
-	"os"
-	"os/exec"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/internal/clients"
+	"orch/internal/testneed"
 )
 
 // openInChromium logs in to the UI of a fake cluster, and returns the tab and the UI's URL.
 func openInChromium(t testing.TB, c clients.Cluster) (context.Context, string) {
-	if _, err := exec.LookPath("chromium"); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	testneed.Programs(t, "chromium")
 	ctx, stop := chromedp.NewExecAllocator(t.Context(),
 		append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox)...)
 	t.Cleanup(stop)

@@ -11,13 +11,12 @@ import (
 	"orch/engine/backup/cluster"
 	"orch/engine/backup/cluster/restore"
 	"orch/engine/membership/datadir"
+	"orch/internal/testneed"
 )
 
 func TestLayersAreRestoredToADiskOfTheirOwn(t *testing.T) {
 	disk, err := os.MkdirTemp("/dev/shm", "orch-test-")
-	if err != nil {
-		t.Skipf("this test needs a tmpfs at /dev/shm: %v", err)
-	}
+	testneed.That(t, "a tmpfs at /dev/shm", err)
 	defer os.RemoveAll(disk)
 	key := cluster.BackUpALayer(t)
 	f, err := datadir.Open(t.TempDir())

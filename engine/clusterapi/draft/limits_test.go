@@ -178,14 +178,13 @@ func TestCPUWarning(t *testing.T) {
 }
 
 func TestVariableLimitIsTheKernels(t *testing.T) {
-	if os.Getpagesize() != 4096 {
-		t.Skip("the kernel's limit grows with the size of pages")
-	}
 	run := func(size int) error {
 		cmd := exec.CommandContext(t.Context(), "true")
 		cmd.Env = []string{"A=" + xs(size-2)}
 		return cmd.Run()
 	}
 	require.NoError(t, run(maxVariable))
-	require.ErrorIs(t, run(maxVariable+1), syscall.E2BIG)
+	if os.Getpagesize() == 4096 { // the kernel's limit grows with the size of pages
+		require.ErrorIs(t, run(maxVariable+1), syscall.E2BIG)
+	}
 }

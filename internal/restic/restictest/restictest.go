@@ -2,30 +2,26 @@
 package restictest
 
 import (
-	"os"
 	"os/exec"
 	"testing"
+
+	"orch/internal/testneed"
 )
 
 // Need skips the test with -short, or if restic is missing. If CI is set, a missing restic fails the test.
 func Need(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("this test runs restic")
-	}
-	needProgram(t, "restic")
+	testneed.Time(t)
+	testneed.Programs(t, "restic")
 }
 
+// needProgram returns the path of a program, which may be one for administrators.
 func needProgram(t testing.TB, name string) string {
 	t.Helper()
-	for _, path := range []string{name, "/usr/sbin/" + name} {
-		if path, err := exec.LookPath(path); err == nil {
-			return path
-		}
+	path, err := exec.LookPath(name)
+	if err != nil {
+		path, err = exec.LookPath("/usr/sbin/" + name)
 	}
-	if os.Getenv("CI") != "" {
-		t.Fatal("CI lacks what this test needs: " + name)
-	}
-	t.Skip("this test needs " + name)
-	return ""
+	testneed.That(t, "the program "+name, err)
+	return path
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"orch/internal/restic"
+	"orch/internal/testneed"
 )
 
 // SFTP is OpenSSH's server on the loopback interface. It serves a temporary folder to the test's user.
@@ -38,9 +39,7 @@ func NewSFTP(t testing.TB) *SFTP {
 		check(os.MkdirAll("/run/sshd", 0o755)) // for privilege separation; the service would create it
 	}
 	me, err := user.LookupId(strconv.Itoa(os.Geteuid()))
-	if err != nil || me.Username == "nobody" {
-		t.Skip("this test needs a user who may log in")
-	}
+	testneed.Machine(t, "a user who may log in", err == nil && me.Username != "nobody")
 	dir := t.TempDir()
 	newKey := func(name string) string {
 		path := filepath.Join(dir, name)

@@ -10,14 +10,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"orch/internal/testneed"
 )
 
 // gitHome gives the test its own git configuration and a repository with the tag v1.0.0.
 func gitHome(t *testing.T) (home, repo string) {
 	t.Helper()
-	if _, err := exec.LookPath("git"); err != nil && os.Getenv("CI") == "" {
-		t.Skip(err)
-	}
+	testneed.Programs(t, "git")
 	home = t.TempDir()
 	t.Setenv("HOME", home)
 	t.Setenv("GIT_CONFIG_GLOBAL", filepath.Join(home, "gitconfig"))

@@ -20,6 +20,7 @@ import (
 
 	inmemory "github.com/google/go-containerregistry/pkg/registry"
 
+	"orch/internal/testneed"
 	"orch/playbooks/packages"
 	"orch/playbooks/packages/fetch"
 )
@@ -116,9 +117,7 @@ func TestGitOverHTTP(t *testing.T) {
 	acme := maps.Clone(acme)
 	acme["changes.star"] = []byte("# $Id$ $Format:%H$\n")
 	path, err := exec.Command("git", "--exec-path").Output()
-	if err != nil {
-		t.Skip("git isn't installed")
-	}
+	testneed.That(t, "the program git", err)
 	dir := t.TempDir()
 	if err := fetch.WriteFolder(filepath.Join(dir, "acme"), acme); err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@ package fetch_test
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 
 	inmemory "github.com/google/go-containerregistry/pkg/registry"
 
+	"orch/internal/testneed"
 	"orch/playbooks/packages"
 	"orch/playbooks/packages/fetch"
 )
@@ -47,18 +49,13 @@ func TestRegistry(t *testing.T) {
 
 // TestDistribution does the same with the registry that most others are made of.
 func TestDistribution(t *testing.T) {
-	if testing.Short() {
-		t.Skip("building the registry takes a minute, once")
-	}
+	testneed.Time(t)
 	program := filepath.Join(t.TempDir(), "registry")
 	build := exec.Command("go", "build", "-o", program, ".")
 	build.Dir = "testdata/registry"
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatalf("cannot build the registry: %v\n%s", err, out)
-		}
-		t.Skipf("cannot build the registry: %v", err)
+		testneed.That(t, "the registry's modules", fmt.Errorf("%w\n%s", err, out))
 	}
 	cmd := exec.Command(program)
 	stdin, err := cmd.StdinPipe()

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"orch/internal/testneed"
 	"orch/playbooks/packages"
 	"orch/playbooks/packages/fetch"
 	"orch/playbooks/packages/project"
@@ -25,9 +26,7 @@ type author struct {
 }
 
 func newAuthor(t *testing.T) author {
-	if _, err := exec.LookPath("git"); err != nil && os.Getenv("CI") == "" {
-		t.Skip(err)
-	}
+	testneed.Programs(t, "git")
 	t.Setenv("GIT_CONFIG_GLOBAL", "/dev/null")
 	for _, who := range []string{"AUTHOR", "COMMITTER"} {
 		t.Setenv("GIT_"+who+"_NAME", "a")
