@@ -160,8 +160,9 @@ func TestWhatGoCannotDo(t *testing.T) {
 	s := startServer(t)
 	dir, _ := home(t, "")
 	key := s.allow(keygen(t, dir+"/id", ""))
-	proxy := fmt.Sprintf("IdentityFile %s\nHost far\n User root\n "+
-		"ProxyCommand bash -c 'exec 3<>/dev/tcp/127.0.0.1/%d; cat <&3 & exec cat >&3'", key, s.port)
+	// When ssh ends, it sends SIGHUP to the shell alone, which has to end the reader of the connection.
+	proxy := fmt.Sprintf("IdentityFile %s\nHost far\n User root\n ProxyCommand bash -c "+
+		`'exec 3<>/dev/tcp/127.0.0.1/%d; cat <&3 & trap "kill $!" EXIT; cat >&3'`, key, s.port)
 	match := fmt.Sprintf("IdentityFile %s\n"+
 		"Match originalhost far exec true\n HostName 127.0.0.1\n User root\n Port %d", key, s.port)
 	for _, config := range []string{proxy, match} {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"golang.org/x/crypto/ssh"
 
 	"orch/internal/testneed"
@@ -38,7 +39,7 @@ func needs(t *testing.T, programs ...string) {
 func startServer(t *testing.T, keyTypes ...string) *server {
 	t.Helper()
 	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin:/sbin")
-	needs(t, "sshd", "ssh", "ssh-keygen")
+	needs(t, "sshd", "ssh", "ssh-keygen", "pgrep")
 	s := &server{t: t, dir: t.TempDir()}
 	s.bin = s.dir + "/bin"
 	for _, d := range []string{s.bin, "/run/sshd"} {
@@ -97,6 +98,7 @@ SetEnv HOME=%s PATH=%s:/usr/local/bin:/usr/bin:/bin
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		awaitSessions(t, cmd.Process.Pid)
 		cmd.Process.Kill()
 		cmd.Wait()
 		log.Close()
@@ -120,6 +122,14 @@ SetEnv HOME=%s PATH=%s:/usr/local/bin:/usr/bin:/bin
 		case <-tick.C:
 		}
 	}
+}
+
+// awaitSessions waits until an sshd has no connection left. The process of one would outlive the server.
+func awaitSessions(t *testing.T, sshd int) {
+	assert.EventuallyWithT(t, func(t *assert.CollectT) {
+		children, _ := exec.Command("pgrep", "-aP", strconv.Itoa(sshd)).Output() // it fails if there are none
+		assert.Empty(t, string(children), "the test leaves a connection open")
+	}, time.Minute, 20*time.Millisecond)
 }
 
 func (s *server) address() string     { return "127.0.0.1:" + strconv.Itoa(s.port) }
