@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"orch/cmd/internal/socket"
 	"orch/internal/testneed"
 )
@@ -108,6 +110,43 @@ func TestProbeFindsLeftovers(t *testing.T) {
 		got := slices.DeleteFunc(f.Leftovers, func(l Leftover) bool { return !strings.HasPrefix(l.Dir, dir) })
 		if !slices.Equal(got, want) {
 			t.Errorf("%v: %v, want %v", s, got, want)
+		}
+	}
+}
+
+// If the binary is gone, the probe asks the one that the agent still runs. It doesn't look at the other processes, of
+// which a host may have thousands, not even at one with the same arguments, such as sudo.
+func TestProbeFindsARemovedBinary(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	shell, err := os.ReadFile("/bin/sh")
+	require.NoError(t, err)
+	// Each process is a copy of the shell, which takes orch's first argument for the name of a script.
+	write(t, 0o644, dir+"/agent", "echo started; read -r _")
+	write(t, 0o644, dir+"/version", "[ $# != 0 ] || echo orch v9")
+	start := func(name string) {
+		cmd := exec.CommandContext(t.Context(), write(t, 0o755, dir+"/"+name, string(shell)),
+			"agent", "--dir", dir+"/data")
+		cmd.Args[0] = "sh"
+		_, err := cmd.StdinPipe()
+		require.NoError(t, err)
+		out, err := cmd.StdoutPipe()
+		require.NoError(t, err)
+		require.NoError(t, cmd.Start())
+		t.Cleanup(func() { _ = cmd.Wait() }) // it is killed
+		_, err = out.Read(make([]byte, 1))
+		require.NoError(t, err)
+		require.NoError(t, os.Remove(cmd.Path))
+	}
+	for _, c := range []struct{ name, want string }{{"sudo", ""}, {"orch", "v9"}} {
+		start(c.name)
+		for _, s := range shells(t) {
+			out, err := exec.Command(s[0], append(s[1:], "-c", probeScript, "orch",
+				dir+"/data", dir+"/orch", "none", "none", "1", "none")...).Output()
+			require.NoError(t, err, s)
+			f, err := parseFacts(string(out), time.Now())
+			require.NoError(t, err, s)
+			require.Equal(t, c.want, f.Version, "%v, with a process of %s", s, c.name)
 		}
 	}
 }

@@ -1,9 +1,16 @@
 # shellcheck shell=sh
 # Prints facts about the host as key=value lines. It changes nothing.
 # $1 data folder, $2 binary, $3 unit file, $4 supervisor, $5 engine's port, $6 list of users
-say() { printf '%s=%s\n' "$1" "$(printf '%s' "$2" | tr '\n\r' '  ')"; }
+# On a busy host, each program takes long to start, so their number must not grow with the host's processes.
+breaks=$(printf '\n\r')
+say() {
+	case $2 in *["$breaks"]*) set -- "$1" "$(printf '%s' "$2" | tr "$breaks" '  ')" ;; esac
+	printf '%s=%s\n' "$1" "$2"
+}
 has() { command -v "$1" >/dev/null 2>&1; }
 sum() { [ -f "$1" ] && sha256sum "$1" 2>/dev/null | cut -d' ' -f1; }
+# Prints /proc/PID/$1 for each process of orch.
+of_orch() { grep -l '^orch' /proc/[0-9]*/comm 2>/dev/null | sed "s|comm\$|$1|"; }
 
 echo orch-probe-begin
 say time "$(date +%s)"
@@ -84,8 +91,9 @@ for f in "$holder"/fd/*; do # it may have been installed elsewhere
 	[ ! -x "$bin" ] && [ "$f" -ef "$1/lock" ] && bin=$holder/exe
 done
 if [ ! -x "$bin" ]; then # it may have been removed while it runs
-	for p in /proc/[0-9]*; do
-		case "$(tr '\0' ' ' <"$p/cmdline" 2>/dev/null)" in *" agent --dir $1 "*) bin=$p/exe; break ;; esac
+	# shellcheck disable=SC2013,SC2046 # these paths have no spaces
+	for f in $(grep -lsF -e "$1" /dev/null $(of_orch cmdline)); do
+		case "$(tr '\0' ' ' 2>/dev/null <"$f")" in *" agent --dir $1 "*) bin=${f%cmdline}exe; break ;; esac
 	done
 fi
 if [ -x "$bin" ]; then
@@ -108,10 +116,8 @@ default_folders() {
 	{ cut -d: -f6 "$1" 2>/dev/null; printf '%s\n' "$HOME" /home/*; } | sort -u | sed 's|/*$|/.local/state/orch|'
 }
 used_folders() {
-	grep -l '^orch' /proc/[0-9]*/comm 2>/dev/null | while read -r comm; do
-		# shellcheck disable=SC2012 # it prints the targets of all links at once
-		ls -l "${comm%comm}fd" 2>/dev/null | sed -n 's|.* -> \(/.*\)/lock$|\1|p'
-	done
+	# shellcheck disable=SC2012,SC2046 # it prints the targets of all links at once
+	ls -l /dev/null $(of_orch fd) 2>/dev/null | sed -n 's|.* -> \(/.*\)/lock$|\1|p'
 }
 
 # Nodes with another data folder. Unlike the cluster of `orch run`, they advertise an address.
