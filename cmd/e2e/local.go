@@ -12,11 +12,16 @@ import (
 	"orch/internal/testneed"
 )
 
+// NoDocker is the variable that hides this machine's Docker from orch. All tests share that daemon, so a cluster that
+// doesn't need it would wait for their containers, and its doctor would report their volumes.
+const NoDocker = "DOCKER_HOST=unix:///nonexistent/docker.sock"
+
 // Local runs the real program with a data folder of its own.
 type Local struct {
 	*testing.T
 	Home   string // the data folder
 	Engine *Cmd   // after Start
+	Docker bool   // orch sees this machine's Docker; see UseDocker
 	ended  chan error
 }
 
@@ -37,10 +42,20 @@ func NewLocal(t *testing.T) *Local {
 	return c
 }
 
+// UseDocker requires this machine's Docker, and lets orch see it. Call it before the cluster starts.
+func (c *Local) UseDocker() {
+	c.Helper()
+	testneed.That(c, "Docker's daemon and its command", exec.Command("docker", "version").Run())
+	c.Docker = true
+}
+
 // Command returns a command of orch that runs in the data folder.
 func (c *Local) Command(args ...string) *Cmd {
 	cmd := Logged(c.T, exec.Command(Orch(), args...))
 	cmd.Env = append(os.Environ(), "ORCH_HOME="+c.Home, "ORCH_CONTEXT=local")
+	if !c.Docker {
+		cmd.Env = append(cmd.Env, NoDocker)
+	}
 	cmd.Dir = c.Home
 	return cmd
 }

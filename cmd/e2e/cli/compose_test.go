@@ -19,7 +19,7 @@ import (
 // other, and they get the secret of .env and the file beside the Compose file.
 func TestComposeOnDocker(t *testing.T) {
 	c := e2e.NewLocal(t)
-	image := suiteImage(t)
+	image := suiteImage(c)
 	c.Write("title.txt", "a shop")
 	c.Write(".env", "QUEUE_PASSWORD=hunter2\n")
 	path := c.Write("docker-compose.yml", `
@@ -73,7 +73,7 @@ services:
 func TestComposeProjects(t *testing.T) {
 	testneed.Programs(t, "docker", "busybox", "redis-server", "pg_ctlcluster")
 	c := e2e.NewLocal(t)
-	image := strings.TrimSuffix(suiteImage(t), "1") + "box"
+	image := strings.TrimSuffix(suiteImage(c), "1") + "box"
 	if out, err := e2e.Command(t, "sh", "testdata/compose/image.sh", image).CombinedOutput(); err != nil {
 		t.Fatalf("cannot make the image: %v\n%s", err, out)
 	}
@@ -86,7 +86,7 @@ func TestComposeProjects(t *testing.T) {
 	for _, path := range projects {
 		name := strings.TrimSuffix(filepath.Base(path), ".txtar")
 		t.Run(name, func(t *testing.T) {
-			c, dir := &e2e.Local{T: t, Home: c.Home}, t.TempDir()
+			c, dir := &e2e.Local{T: t, Home: c.Home, Docker: true}, t.TempDir()
 			project, err := txtar.ParseFile(path)
 			e2e.Must(t, err)
 			e2e.Must(t, txtar.Write(project, dir))

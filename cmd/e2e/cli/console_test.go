@@ -12,7 +12,7 @@ import (
 
 func TestAConsoleInAContainer(t *testing.T) {
 	c := e2e.NewLocal(t)
-	ref := suiteImage(t)
+	ref := suiteImage(c)
 	c.Start()
 	c.Orch("run", c.Write("s.star", `stack("s", services = [service("a", image = "`+ref+`", pull = "never",
     entrypoint = ["/prog"], command = ["write=/data/file", "listen=:8000", "wait"], ports = [8000], read_only = True,

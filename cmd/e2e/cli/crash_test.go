@@ -188,7 +188,7 @@ stack("crash", services = [a])`)
 // The same with containers: a killed engine touches none, and the next engine finishes an interrupted update.
 func TestEngineKilledOnDocker(t *testing.T) {
 	c := e2e.NewLocal(t)
-	ref := suiteImage(t)
+	ref := suiteImage(c)
 	containers := func() []string {
 		out, err := e2e.Command(t, "docker", "ps", "-a", "-q", "--filter", "ancestor="+ref).Output()
 		if err != nil {

@@ -105,7 +105,9 @@ func TestAShellInATask(t *testing.T) {
 	}
 	orch := func(args ...string) *e2e.Cmd {
 		cmd := e2e.Command(t, e2e.Orch(), args...)
-		cmd.Env = []string{"HOME=" + dir, "ORCH_HOME=" + dir, "PATH=" + os.Getenv("PATH"), "TERM=xterm-kitty", "PS1=$ "}
+		cmd.Env = []string{
+			"HOME=" + dir, "ORCH_HOME=" + dir, "PATH=" + os.Getenv("PATH"), "TERM=xterm-kitty", "PS1=$ ", e2e.NoDocker,
+		}
 		return cmd
 	}
 	defer func() { _ = orch("down").Run() }()

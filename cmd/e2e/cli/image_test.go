@@ -12,13 +12,12 @@ import (
 	"orch/agent/image/registrytest"
 	"orch/agent/runtime/runtimetest"
 	"orch/cmd/e2e"
-	"orch/internal/testneed"
 )
 
 // A rollout waits as long as the health check that an image declares fails, unless the service wants no check.
 func TestHealthCheckOfTheImage(t *testing.T) {
 	c := e2e.NewLocal(t)
-	first := suiteImage(t)
+	first := suiteImage(c)
 	changed := func(tag, instruction string) string {
 		t.Helper()
 		image := strings.TrimSuffix(first, "1") + tag
@@ -70,7 +69,7 @@ stack("shop", services = [service("web", image = image, pull = "never", entrypoi
 // What Docker's flags describe runs, and a command runs once and leaves nothing behind.
 func TestFlagsOfDocker(t *testing.T) {
 	c := e2e.NewLocal(t)
-	program := []string{"--entrypoint", "/prog", suiteImage(t)}
+	program := []string{"--entrypoint", "/prog", suiteImage(c)}
 	c.Orch(append([]string{"service", "create", "--name", "web", "--replicas", "2", "--update-monitor", "0s"},
 		append(program, "wait")...)...)
 	if tasks := c.Tasks(); len(tasks) != 2 || !tasks["web/web.2#1"].Status.Ready {
@@ -106,7 +105,7 @@ func TestFlagsOfDocker(t *testing.T) {
 // A stack is deployed from a registry whose tag moves, and which then fails.
 func TestImagesFromARegistry(t *testing.T) {
 	c := e2e.NewLocal(t)
-	testneed.That(t, "Docker's daemon and its command", exec.Command("docker", "version").Run())
+	c.UseDocker()
 	program, err := os.ReadFile(runtimetest.Build(t))
 	e2e.Must(t, err)
 	r := registrytest.Start(registrytest.Config{Auth: registrytest.Token})
@@ -145,11 +144,11 @@ stack(param("name"), services = [service("web", image = "`+image+`", pull = para
 	says(0, "has is used", "run", "--set", "name=b")
 }
 
-// suiteImage makes an image with only the runtimes' test program, /prog. It must be called after newCluster, whose
-// containers use it.
-func suiteImage(t *testing.T) (ref string) {
+// suiteImage lets a host use Docker, and makes an image with only the runtimes' test program, /prog.
+func suiteImage(c *e2e.Local) (ref string) {
+	t := c.T
 	t.Helper()
-	testneed.That(t, "Docker's daemon and its command", exec.Command("docker", "version").Run())
+	c.UseDocker()
 	ref = fmt.Sprintf("orch-%s-%d:1", strings.ToLower(t.Name()), os.Getpid())
 	load := e2e.Command(t, "sh", "-c", `tar -c -C "$0" prog | docker import - "$1"`,
 		filepath.Dir(runtimetest.Build(t)), ref)

@@ -93,7 +93,7 @@ func TestPortForward(t *testing.T) {
 // Commands and ports in containers, also in images without a shell.
 func TestInsideContainers(t *testing.T) {
 	c := e2e.NewLocal(t)
-	ref := suiteImage(t)
+	ref := suiteImage(c)
 	c.Start()
 	c.Orch("run", c.Write("s.star", `stack("s", services = [service("a", image = "`+ref+`", pull = "never",
     entrypoint = ["/prog"], command = ["listen=127.0.0.1:8000", "wait"], stop_grace = "1s",

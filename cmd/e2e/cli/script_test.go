@@ -23,12 +23,14 @@ import (
 // of its own, on plain processes.
 func TestScript(t *testing.T) {
 	testneed.Time(t)
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
 		Setup: func(e *testscript.Env) error {
 			home := filepath.Join(e.WorkDir, "home")
 			e.Values[testKey{}] = e.T()
+			e.Vars = append(e.Vars, e2e.NoDocker)
 			e.Setenv("ORCH_HOME", home)
 			e.Setenv("HOME", e.WorkDir)
 			e.Setenv("PATH", filepath.Dir(e2e.Orch())+string(filepath.ListSeparator)+os.Getenv("PATH"))
@@ -38,7 +40,7 @@ func TestScript(t *testing.T) {
 					defer e.T().Fatal("the daemon has crashed: ", crash[:min(len(crash), 4000)])
 				}
 				down := exec.Command(e2e.Orch(), "down")
-				down.Env = append(os.Environ(), "ORCH_HOME="+home)
+				down.Env = append(os.Environ(), "ORCH_HOME="+home, e2e.NoDocker)
 				_ = down.Run() // usually nothing runs anymore
 			})
 			return nil
@@ -105,8 +107,10 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 	var out []byte
 	if !e2e.Becomes(e2e.Awaited, func() bool {
 		cmd := exec.Command(path, args[2:]...)
-		cmd.Dir, cmd.Env = ts.Getenv("WORK"),
-			[]string{"ORCH_HOME=" + ts.Getenv("ORCH_HOME"), "PATH=" + ts.Getenv("PATH"), "HOME=" + ts.Getenv("HOME")}
+		cmd.Dir, cmd.Env = ts.Getenv("WORK"), []string{
+			"ORCH_HOME=" + ts.Getenv("ORCH_HOME"), "PATH=" + ts.Getenv("PATH"), "HOME=" + ts.Getenv("HOME"),
+			e2e.NoDocker,
+		}
 		out, _ = cmd.CombinedOutput() // only what it prints counts
 		return strings.Contains(string(out), args[0]) != neg
 	}) {

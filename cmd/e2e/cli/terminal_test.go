@@ -52,7 +52,7 @@ func TestTopInTmux(t *testing.T) {
 // A container's terminal gets the operator's size and keys, and outlives who detaches.
 func TestAttachWithATerminal(t *testing.T) {
 	c := e2e.NewLocal(t)
-	c.Orch("run", "-d", c.Write("s.star", `stack("tty", services = [service("a", image = "`+suiteImage(t)+`",
+	c.Orch("run", "-d", c.Write("s.star", `stack("tty", services = [service("a", image = "`+suiteImage(c)+`",
     entrypoint = ["/prog"], command = ["size=100x30", "copy"], stdin = True, tty = True,
     update = rollout(monitor = "0s"))])`))
 	for _, word := range []string{"first", "second"} {

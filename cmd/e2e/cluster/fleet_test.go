@@ -88,7 +88,7 @@ func (f *fleet) command(name string, args ...string) *e2e.Cmd {
 	f.Cleanup(cancel)
 	cmd := e2e.LoggedAt(f.T, name, exec.CommandContext(ctx, f.program, args...))
 	cmd.Env = append(os.Environ(), "ORCH_HOME="+f.home(name), "ORCH_CONFIG="+filepath.Join(f.dir, "config"),
-		"ORCH_CONTEXT=local")
+		"ORCH_CONTEXT=local", e2e.NoDocker)
 	cmd.Dir = f.dir
 	return cmd
 }
@@ -156,7 +156,7 @@ func (f *fleet) start(name string) {
 	}
 	defer log.Close()
 	cmd := exec.Command(f.program, "agent") // it outlives the test's context
-	cmd.Env = append(os.Environ(), "ORCH_HOME="+f.home(name))
+	cmd.Env = append(os.Environ(), "ORCH_HOME="+f.home(name), e2e.NoDocker)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
