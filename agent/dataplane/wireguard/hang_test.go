@@ -34,7 +34,7 @@ func userspace(t *testing.T) *Mesh {
 	if err != nil {
 		t.Fatal(err)
 	}
-	testneed.Machine(t, "a kernel without WireGuard, so that a process runs it", m.Kind() == "userspace")
+	m.kind = "userspace" // also if the kernel has WireGuard
 	t.Cleanup(func() {
 		if err := Remove(context.Background(), m.name); err != nil {
 			t.Error(err)
