@@ -18,8 +18,8 @@ export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := all
 .PHONY: all install uninstall dist help demo build check lint fmt docs screenshots proto clean FORCE \
-	test test-all test-race test-race-core test-hosts test-hosts-core test-browser test-install test-arm64 \
-	test-restic test-unprivileged test-demo test-docker29 test-vm search slowest \
+	test test-tour test-packages test-e2e test-all test-race test-race-core test-hosts test-hosts-core \
+	test-browser test-install test-arm64 test-restic test-unprivileged test-demo test-docker29 test-vm search slowest \
 	bench bench-cluster bench-network bench-scale soak
 
 help: ## this list
@@ -88,17 +88,15 @@ lint:
 
 # $(call packages,A,B) lists the packages of A that aren't in B.
 packages = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
-# $(call print-slowest,FILES) prints the ten slowest tests in files of `go test -json`.
-print-slowest = echo; echo 'The slowest tests:'; cat $(1) | go tool gotestsum tool slowest --num 10
 # $(call run-tests,ARGUMENTS) runs `go test`, and keeps the results in bin/TARGET.json. RUN=PATTERN selects tests.
 # A pattern that is copied from the source of a Markdown table has \| for |, and would select none.
 run-tests = $(test-env) GORACE=atexit_sleep_ms=0 \
-	go tool gotestsum --format pkgname --format-hide-empty-pkg --jsonfile bin/$@.json -- \
-	-vet=off -timeout 70m $(if $(RUN),-run '$(subst \|,|,$(value RUN))') $(1); \
-	status=$$?; $(call print-slowest,bin/$@.json); exit $$status
+	go tool gotestsum $(report) --format-hide-empty-pkg --jsonfile bin/$@.json -- \
+	-vet=off -timeout 70m $(if $(RUN),-run '$(subst \|,|,$(value RUN))') $(1)
+report := --format pkgname
 
 with-hosts := ./cmd/e2e/hosts ./cmd/internal/testhosts
-# The packages and tests that `make test` leaves to other targets.
+# The packages and tests that `make test` and `make test-e2e` leave to other targets.
 other-packages := $(with-hosts) ./cmd/e2e/arm64 ./cmd/e2e/browser ./cmd/e2e/install ./cmd/e2e/vm
 demo-tests := ^TestTickOn
 # Those that compute on one goroutine or run orch as a program, where the race detector has nothing to find.
@@ -108,18 +106,38 @@ raceless := $(with-hosts) ./cmd/demo ./cmd/e2e/... ./cmd/orch ./builtins/... ./e
 concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
 	'^\s*go [a-zA-Z]|\.Go\b|sync\.(RW)?Mutex' ./agent ./cmd ./engine ./internal ./playbooks)))
 
-# Many tests wait more than they compute, so four packages run at once, the longest first.
-longest := ./cmd/e2e/... ./agent/runtime/docker ./internal/restic ./playbooks/eval
-test: $(test-programs) $(if $(RACE),test-race) ## the tests for one machine; it lists those that lack root or a program
-	bin/orch test playbooks/
-	@$(call run-tests,-p 4 -skip '$(demo-tests)' $(call packages,$(longest) ./...,$(other-packages)))
+# `make test-e2e` has the packages whose tests spend their time in real programs: orch, Docker, restic, sshd, a firewall
+# or a registry. `make test` has all others, so a new package needs no entry. Several packages run at once, the longest
+# first, because many tests wait more than they compute.
+e2e-packages := ./cmd/e2e/cli ./agent/runtime/docker ./cmd/e2e/cluster ./cmd/e2e/compat ./cmd/internal/build \
+	./agent/backup ./internal/restic ./agent/dataplane/firewall ./playbooks/packages/fetch ./engine/backup/cluster \
+	./cmd/internal/sshexec ./cmd/search ./agent/backup/probe ./agent/backup/scratch
+longest := ./agent/dataplane/ingress ./agent/dataplane/proxy ./engine/simulate/simtest ./engine/store ./playbooks/...
+# The tests of cmd/e2e/cli that `make test` runs, and `make test-e2e` therefore leaves out. They need only Go.
+tour-scripts := examples|doc|stacks|secret|exec|logs|explain|rollback|volume_trash|webhook
+tour := ^TestReadme$$|^TestReadmeRoutes$$|^TestScript$$/^($(tour-scripts))$$
 
-test-all: ## check, test, the demos and the targets down to test-demo; installs missing packages, so it needs root
+test: test-tour test-packages $(if $(RACE),test-race) ## the tests of the language, the packages and the simulations, and a dozen end-to-end scripts
+
+test-tour: report := --format testname
+test-tour: $(test-programs)
+	bin/orch test playbooks/
+	@$(call run-tests,./cmd/e2e/cli -parallel 12 $(if $(RUN),,-run '$(tour)'))
+
+test-packages: $(test-programs)
+	@$(call run-tests,-p 6 -skip '$(demo-tests)' $(call packages,$(longest) ./...,$(e2e-packages) $(other-packages)))
+
+test-e2e: $(test-programs) ## the other tests for one machine, with real programs; it lists those that lack root or a program
+	@$(call run-tests,-p 4 $(if $(RUN),,-skip '$(tour)') $(e2e-packages))
+
+test-all: ## check, test, test-e2e, the demos and the targets down to test-demo; installs missing packages, so it needs root
 	@.ci/run --all
 
 test-race: $(test-programs) ## the tests for one machine with the race detector; needs a C compiler
 	@CGO_ENABLED=1 $(call run-tests,-p 4 -race $(call packages,./...,$(raceless)))
 
+# The tests that -short leaves out have run in other steps, without the race detector.
+test-race-core: report += --hide-summary skipped
 test-race-core: $(test-programs) ## CI's part of test-race: the fast tests of the packages where goroutines meet
 	@CGO_ENABLED=1 $(call run-tests,-p 4 -race -short $(call packages,$(concurrent),$(raceless)))
 
@@ -155,8 +173,8 @@ test-unprivileged: ## the tests that start tasks, as a user who may only use Doc
 test-demo: $(test-programs) ## how the demo recovers from faults, with InfluxDB and Telegraf built from source
 	@$(call run-tests,$(if $(RUN),,-run '$(demo-tests)') ./cmd/demo)
 
-slowest:
-	@$(call print-slowest,bin/test*.json)
+slowest: ## the ten slowest tests of the last runs
+	@echo 'The slowest tests:'; cat bin/test*.json | go tool gotestsum tool slowest --num 10
 
 search: $(test-programs) ## all properties with fresh seeds, for MINUTES=30; prints the command that repeats each failure
 	$(test-env) go run ./cmd/search -minutes '$(or $(MINUTES),30)' -run '$(value RUN)'
