@@ -31,6 +31,10 @@ func Root(ctx context.Context, t Transport, user string, ask func() (string, err
 	if err == nil {
 		return s, nil
 	}
+	if strings.Contains(err.Error(), "must have a tty") {
+		return nil, fmt.Errorf("sudo requires a terminal for user %q: add `Defaults:%s !requiretty` to sudoers",
+			user, user)
+	}
 	if ask == nil {
 		return nil, fmt.Errorf("sudo requires a password for user %q (%w): give it with --ask-sudo-password or "+
 			"ORCH_SUDO_PASSWORD, or allow %s NOPASSWD in sudoers", user, err, user)

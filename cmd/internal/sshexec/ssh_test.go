@@ -251,4 +251,10 @@ FAKE_ROOT=1 exec "$@"
 	if err := work(nil); err == nil || !strings.Contains(err.Error(), "--ask-sudo-password") {
 		t.Errorf("without a way to ask: %v", err)
 	}
+
+	// The message of sudo with "Defaults requiretty". A password doesn't help then.
+	write(t, 0o755, s.bin+"/sudo", "#!/bin/sh\necho 'sudo: sorry, you must have a tty to run sudo' >&2; exit 1\n")
+	if err := work(say("open sesame")); err == nil || !strings.Contains(err.Error(), "`Defaults:bob !requiretty`") {
+		t.Errorf("with requiretty: %v", err)
+	}
 }
