@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// verdict records how a test ends. Like those of package testing, its methods end the calling goroutine.
+// verdict records how a test ends. Its methods end the calling goroutine, as in package testing.
 type verdict struct {
 	testing.TB
 	text string
