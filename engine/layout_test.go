@@ -193,6 +193,15 @@ var may = map[string][]string{
 		"engine/api", "engine/certs", "engine/control/rollout", "engine/spec", "engine/state", "engine/volume",
 		"engine/backup", "engine/control", "engine/control/status",
 	},
+	"engine/monitor/examiner": {
+		"engine/api", "engine/control/loop", "engine/control/status", "engine/monitor/problem", "engine/spec",
+		"engine/state", "engine/volume/drain",
+	},
+	"engine/monitor/problem": {
+		"engine/api", "engine/api/apiconnect", "engine/api/volumeop", "engine/control/status",
+		"engine/security/access", "engine/spec", "engine/state", "engine/volume/drain",
+	},
+	"engine/volume/drain":    {"engine/api"},
 	"engine/monitor/metrics": {"engine/api", "engine/state", "engine/control/status", "engine/volume", "engine/backup"},
 	"engine/monitor/trace":   {"engine/api", "engine/control/rollout", "engine/state"},
 	"engine/monitor/webhook": {
@@ -449,7 +458,8 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"playbooks/compose/swarm":      nil,
 	"builtins/formats":             nil,
 	"internal/textfile":            nil,
-	"cmd/internal/drain":           nil,
+	"engine/volume/drain":          nil,
+	"engine/monitor/problem":       nil,
 	"cmd/internal/web/chart":       nil,
 }
 

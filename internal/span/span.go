@@ -39,3 +39,17 @@ func Format(d time.Duration) string { return Shorten(d.String()) }
 
 // Shorten is Format for a duration that is already text.
 func Shorten(text string) string { return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text) }
+
+// Coarse returns a duration in its largest unit: "5s", "3m", "2h", "4d". A negative one is "0s".
+func Coarse(d time.Duration) string {
+	d = max(d, 0)
+	switch {
+	case d < time.Minute:
+		return fmt.Sprintf("%ds", int(d.Seconds()))
+	case d < time.Hour:
+		return fmt.Sprintf("%dm", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%dh", int(d.Hours()))
+	}
+	return fmt.Sprintf("%dd", int(d.Hours()/24))
+}

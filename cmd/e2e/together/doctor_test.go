@@ -10,6 +10,7 @@ import (
 
 	"orch/cmd/internal/doctor"
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
 	"orch/engine/state"
 )
 
@@ -71,10 +72,10 @@ func (c *cluster) diagnosis(id string) string {
 	svc, text, isNamed := c.State.View().Service(id), "", false
 	related := relatedStacks(svc)
 	for _, cause := range report.Findings {
-		for _, f := range append([]doctor.Finding{cause}, cause.Consequences...) {
+		for _, f := range append([]problem.Finding{cause}, cause.Consequences...) {
 			isNamed = isNamed || f.Subject.ID == id || slices.Contains(state.Needs(svc), f.Subject.ID)
 			isRelated := f.Subject.Stack == "" || slices.Contains(related, f.Subject.Stack)
-			if isRelated && f.Subject.Kind != doctor.KindBackup {
+			if isRelated && f.Subject.Kind != problem.KindBackup {
 				text += f.Title() + ": " + f.Problem + "; " + f.Advice + "\n"
 			}
 		}

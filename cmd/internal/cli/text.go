@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"orch/internal/span"
+
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
@@ -24,16 +26,7 @@ func Ago(t *timestamppb.Timestamp) string {
 	if t == nil {
 		return ""
 	}
-	d := max(time.Since(t.AsTime()), 0)
-	switch {
-	case d < time.Minute:
-		return fmt.Sprintf("%ds", int(d.Seconds()))
-	case d < time.Hour:
-		return fmt.Sprintf("%dm", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%dh", int(d.Hours()))
-	}
-	return fmt.Sprintf("%dd", int(d.Hours()/24))
+	return span.Coarse(time.Since(t.AsTime()))
 }
 
 // ShortID returns the first 12 characters of a hash or an id, for tables.

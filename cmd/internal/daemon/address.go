@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"orch/agent/dataplane"
-	"orch/cmd/internal/render"
 	"orch/engine/membership/datadir"
+	"orch/engine/monitor/problem"
 	"orch/internal/wake"
 )
 
@@ -65,7 +65,7 @@ func (d *Daemon) checkAddress() {
 		return
 	}
 	if state.Lost && !a.state.Lost {
-		d.log.Error(render.LostAddress(state.Host, state.Own) + "; " + render.AdvertiseHint)
+		d.log.Error(problem.LostAddress(state.Host, state.Own) + "; " + problem.AdvertiseHint)
 	}
 	if before := a.settings.Advertise; before != "" && before != settings.Advertise {
 		d.log.Info("this host has a new address", "old", before, "new", settings.Advertise)

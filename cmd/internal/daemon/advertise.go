@@ -8,8 +8,8 @@ import (
 	"net/netip"
 
 	"orch/agent/dataplane"
-	"orch/cmd/internal/render"
 	"orch/engine/membership/datadir"
+	"orch/engine/monitor/problem"
 )
 
 // refreshAddress updates the address in a data folder's settings, and returns them with its state.
@@ -53,14 +53,14 @@ func inspectAddress(f *datadir.Folder, s datadir.Settings) (datadir.Settings, da
 	return s, state, nil
 }
 
-// OwnLostAddress returns render.LostAddress if the host of a data folder is known to have lost its address, or "".
+// OwnLostAddress returns problem.LostAddress if the host of a data folder is known to have lost its address, or "".
 func OwnLostAddress(f *datadir.Folder) string {
 	s, err := f.Settings()
 	if err != nil {
 		return ""
 	}
 	if _, state, err := inspectAddress(f, s); err == nil && state.Lost {
-		return render.LostAddress(state.Host, state.Own)
+		return problem.LostAddress(state.Host, state.Own)
 	}
 	return ""
 }

@@ -10,11 +10,11 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/membership/datadir"
 	"orch/engine/membership/enginepool"
+	"orch/engine/monitor/problem"
 	"orch/engine/security/ca"
 	"orch/internal/wake"
 )
@@ -37,7 +37,7 @@ func (h host) Status(
 	defer d.mu.Unlock()
 	s.State, s.Reason = d.state, d.reason
 	if s.Reason == "" && address.Lost {
-		s.Reason = render.LostAddress(address.Host, address.Own) + "; " + render.AdvertiseHint
+		s.Reason = problem.LostAddress(address.Host, address.Own) + "; " + problem.AdvertiseHint
 	}
 	if d.engine != nil {
 		s.Address = d.engine.Address()

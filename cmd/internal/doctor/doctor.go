@@ -1,6 +1,5 @@
-// Package doctor finds the problems of a cluster, each with the next step, for `orch doctor` and the web UI.
-// It alone words findings, judges their severity and folds consequences into their cause; callers only lay them out.
-// It only calls methods that viewers may call, and may be used from any goroutine.
+// Package doctor examines a cluster through a client, for `orch doctor` and the web UI. It only calls methods that
+// viewers may call, and may be used from any goroutine.
 package doctor
 
 import (
@@ -10,10 +9,17 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"golang.org/x/sync/errgroup"
 
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/local"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
+	"orch/engine/membership/datadir"
+	"orch/engine/monitor/examiner"
+	"orch/engine/monitor/problem"
+	"orch/engine/state"
 )
 
 // Options limits an examination. The zero value examines everything.
@@ -25,7 +31,7 @@ type Options struct {
 // Report is the result of an examination.
 type Report struct {
 	// Findings has all problems, those of the cluster first.
-	Findings []Finding
+	Findings []problem.Finding
 	// Inherited has the allowances with grants that an upgrade has made. They don't count as problems: nothing is
 	// allowed that wasn't before, so a cluster that was healthy stays so.
 	Inherited []*api.Allowance
@@ -46,29 +52,102 @@ type Report struct {
 
 // Examine returns the problems in the part of a cluster that the client's operator may see.
 func Examine(ctx context.Context, client clients.Cluster, options Options) (*Report, error) {
-	p := &clusterStatus{now: time.Now()}
+	report := &Report{VolumeNotes: map[string]string{}}
+	p, err := examiner.Gather(ctx, client)
+	if err == nil {
+		slices.SortFunc(p.Nodes, func(a, b *api.Node) int { return cli.CompareIDs(a.Name, b.Name) })
+		err = report.complete(ctx, client, p, options)
+	}
 	var refusal *connect.Error
-	switch err := p.fetch(ctx, client, options); {
-	case errors.As(err, &refusal) && apiconnect.ReasonOf(err) == api.ReasonNoQuorum:
-		p = &clusterStatus{now: p.now, info: &api.InfoResponse{Reason: refusal.Message()}}
-	case err != nil:
+	if errors.As(err, &refusal) && apiconnect.ReasonOf(err) == api.ReasonNoQuorum {
+		p = &problem.Evidence{Now: time.Now(), Info: &api.InfoResponse{Reason: refusal.Message()}}
+	} else if err != nil {
 		return nil, err
 	}
-	report := &Report{
-		Findings:  allFor(p.info, p.examine()),
-		ForAdmin:  isAdmin(p.info),
-		Inherited: slices.DeleteFunc(p.allowances, func(a *api.Allowance) bool { return len(a.Inherited) == 0 }),
-		Engines:   len(p.info.Engines), Nodes: len(p.nodes), Stacks: len(p.stacks), ClockDoubt: p.info.ClockDoubt,
-		SecretNotes: p.secretNotes,
-	}
-	report.VolumeNotes = map[string]string{}
-	for _, v := range p.volumes {
+	report.Findings = problem.AllFor(p.Info, append(ownAddress(p.Info), p.Examine()...))
+	report.ForAdmin, report.ClockDoubt = problem.IsAdmin(p.Info), p.Info.ClockDoubt
+	report.Engines, report.Nodes, report.Stacks = len(p.Info.Engines), len(p.Nodes), len(p.Stacks)
+	for _, v := range p.Volumes {
 		if v.Note != "" {
 			report.VolumeNotes[v.Id] = v.Note
 		}
 	}
-	if !options.SkipNetworks {
-		report.Sampled = len(sample(p.nodes))
-	}
 	return report, nil
+}
+
+// complete adds what nodes know to the evidence, and the notes on grants and secrets to the report.
+func (r *Report) complete(ctx context.Context, client clients.Cluster, p *problem.Evidence, options Options) error {
+	var calls errgroup.Group
+	if p.IsLed() && p.NeedsDocker() {
+		calls.Go(func() (err error) {
+			p.Images, err = examiner.Images(ctx, client)
+			return err
+		})
+	}
+	if p.IsLed() && !options.SkipNetworks {
+		from := sample(p.Nodes)
+		r.Sampled = len(from)
+		calls.Go(func() error {
+			p.Network, p.NetworkError = examiner.Networks(ctx, client, from)
+			return nil
+		})
+	}
+	if p.Info.Cluster.GetGrantsRecorded() {
+		calls.Go(func() error {
+			all, err := client.ListAllowances(ctx, connect.NewRequest(&api.ListAllowancesRequest{}))
+			if err == nil {
+				isConfirmed := func(a *api.Allowance) bool { return len(a.Inherited) == 0 }
+				r.Inherited = slices.DeleteFunc(all.Msg.Allowances, isConfirmed)
+			}
+			return err
+		})
+	}
+	if p.Info.Cluster.GetVersion() >= state.OwnsSecrets {
+		calls.Go(func() error {
+			all, err := client.ListSecrets(ctx, connect.NewRequest(&api.ListSecretsRequest{}))
+			if err != nil {
+				return err
+			}
+			for _, s := range all.Msg.Secrets {
+				if s.Note != "" {
+					r.SecretNotes = append(r.SecretNotes, s.Note)
+				}
+			}
+			return nil
+		})
+	}
+	return calls.Wait()
+}
+
+// Each node that checks connects to all others, so in a cluster of more than maxCheckedNodes only sampleSize do.
+const (
+	maxCheckedNodes = 100
+	sampleSize      = 10
+)
+
+// sample returns the names of the nodes that check their networks, or nil for all of them.
+func sample(nodes []*api.Node) (names []string) {
+	up := slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return n.Status != api.NodeUp })
+	if len(up) <= maxCheckedNodes {
+		return nil
+	}
+	for i := range sampleSize {
+		names = append(names, up[i*len(up)/sampleSize].Name)
+	}
+	return names
+}
+
+// ownAddress returns the problem of an engine on this host that has lost its address. Without a leader, the facts of
+// its node are outdated.
+func ownAddress(info *api.InfoResponse) []problem.Finding {
+	dir, err := clients.DataDir()
+	if err != nil || info.Leader != "" {
+		return nil
+	}
+	if f, err := datadir.Read(dir); err == nil && (f.ID == info.NodeId || info.NodeId == "") {
+		if why := local.LostAddress(f); why != "" {
+			return []problem.Finding{problem.EngineAddressLost(f.Membership().GetName(), why)}
+		}
+	}
+	return nil
 }

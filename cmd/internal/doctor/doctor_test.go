@@ -2,6 +2,8 @@ package doctor
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -9,6 +11,7 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
 )
 
 // brokenCluster has a failed network check, and a failed release after one that succeeded.
@@ -23,7 +26,7 @@ func (brokenCluster) Info(
 func (brokenCluster) ListNodes(
 	context.Context, *connect.Request[api.ListNodesRequest],
 ) (*connect.Response[api.ListNodesResponse], error) {
-	return connect.NewResponse(&api.ListNodesResponse{Nodes: healthy().nodes}), nil
+	return connect.NewResponse(&api.ListNodesResponse{Nodes: []*api.Node{{Name: "a", Status: api.NodeUp}}}), nil
 }
 
 func (brokenCluster) ListBackups(
@@ -72,7 +75,7 @@ func TestExamineCanSkipNetworks(t *testing.T) {
 		report, err := Examine(t.Context(), brokenCluster{}, options)
 		require.NoError(t, err)
 		for _, f := range report.Findings {
-			has = has || f.Code == CodeNetworkFailing
+			has = has || f.Code == problem.CodeNetworkFailing
 		}
 		return has
 	}
@@ -83,5 +86,34 @@ func TestExamineCanSkipNetworks(t *testing.T) {
 func TestExamineFindsAReleaseToRollBackTo(t *testing.T) {
 	report, err := Examine(t.Context(), brokenCluster{}, Options{})
 	require.NoError(t, err)
-	require.Equal(t, RemedyRollBackStack, report.Findings[len(report.Findings)-1].Remedy)
+	require.Equal(t, problem.RemedyRollBackStack, report.Findings[len(report.Findings)-1].Remedy)
+}
+
+// viewedCluster is a brokenCluster as a viewer sees it.
+type viewedCluster struct{ brokenCluster }
+
+func (viewedCluster) Info(
+	context.Context, *connect.Request[api.InfoRequest],
+) (*connect.Response[api.InfoResponse], error) {
+	return connect.NewResponse(&api.InfoResponse{Leader: "a", Role: api.RoleView}), nil
+}
+
+func TestAReportIsForItsReader(t *testing.T) {
+	report, err := Examine(t.Context(), viewedCluster{}, Options{})
+	require.NoError(t, err)
+	require.False(t, report.ForAdmin)
+	require.Contains(t, report.Findings[0].Advice, "pass this on to an admin: ")
+}
+
+func TestLargeClustersAreSampled(t *testing.T) {
+	var nodes []*api.Node
+	for i := range 200 {
+		nodes = append(nodes, &api.Node{Name: fmt.Sprint(i), Status: api.NodeUp})
+	}
+	if some := sample(nodes[:maxCheckedNodes]); some != nil {
+		t.Errorf("only %v check", some)
+	}
+	if got, want := strings.Join(sample(nodes), " "), "0 20 40 60 80 100 120 140 160 180"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }

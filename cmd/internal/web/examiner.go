@@ -7,6 +7,7 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/doctor"
+	"orch/engine/monitor/problem"
 	"orch/internal/wake"
 )
 
@@ -21,7 +22,7 @@ const (
 // diagnosis is the result of an examination. The zero value means that there is none yet.
 type diagnosis struct {
 	at       time.Time
-	findings []doctor.Finding
+	findings []problem.Finding
 	err      error
 }
 

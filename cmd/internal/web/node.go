@@ -13,12 +13,12 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/doctor"
 	"orch/cmd/internal/load"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/chart"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
 )
 
 const (
@@ -100,7 +100,7 @@ func (s *clusterState) nodeFacts(n *api.Node) []fact {
 // nodeProblem says why a node is down or unfit. It returns nil if it is neither.
 func (s *clusterState) nodeProblem(n *api.Node) *tree.Element {
 	if n.Status == api.NodeDown {
-		return s.withFinding(notice{}, doctor.NodeDown(n).For(s.info)).element("problem")
+		return s.withFinding(notice{}, problem.NodeDown(n, time.Now()).For(s.info)).element("problem")
 	}
 	if why := s.nodes.Unfit[n.Id]; why != "" {
 		title := link{Text: "Its engine can't do its work"}

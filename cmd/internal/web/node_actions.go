@@ -11,8 +11,8 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/drain"
 	"orch/engine/api"
+	"orch/engine/volume/drain"
 )
 
 var nodeActions = map[string]action{

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"net/url"
 
-	"orch/cmd/internal/drain"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/volume/drain"
 )
 
 // shownNodeRows is how many nodes their table has at first.

@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/doctor"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
 	"orch/engine/spec"
 )
 
@@ -46,10 +47,10 @@ func (s *session) attention(
 			return cs.serviceBadge(st.Stack, svc).Tone == bad
 		})
 	})
-	problems := cs.problems(slices.DeleteFunc(slices.Clone(d.findings), func(f doctor.Finding) bool {
+	problems := cs.problems(slices.DeleteFunc(slices.Clone(d.findings), func(f problem.Finding) bool {
 		repeatsRollout := hasNotice[f.Subject.ID] && len(f.Consequences) == 0 &&
-			(f.Code == doctor.CodeReleaseHalted || f.Code == doctor.CodeServiceFailing)
-		return repeatsRollout || f.Severity == doctor.Transient || cs.isGone(f.Subject)
+			(f.Code == problem.CodeReleaseHalted || f.Code == problem.CodeServiceFailing)
+		return repeatsRollout || f.Severity == problem.Transient || cs.isGone(f.Subject)
 	}))
 	if d.err != nil {
 		problems = append(problems, notice{
@@ -101,20 +102,20 @@ func (s *clusterState) openRollouts() (all []*api.Rollout) {
 
 // problems returns a notice for each thing that has findings, the worst first. It adds a lost leader and the nodes that
 // are down if the doctor hasn't reported them yet, because these are the cases in which it is slow.
-func (s *clusterState) problems(findings []doctor.Finding) (all []notice) {
-	ensure := func(f doctor.Finding) {
-		isSame := func(other doctor.Finding) bool { return other.Code == f.Code && other.Subject == f.Subject }
+func (s *clusterState) problems(findings []problem.Finding) (all []notice) {
+	ensure := func(f problem.Finding) {
+		isSame := func(other problem.Finding) bool { return other.Code == f.Code && other.Subject == f.Subject }
 		if !slices.ContainsFunc(findings, isSame) {
 			findings = slices.Insert(findings, 0, f)
 		}
 	}
 	for _, n := range slices.Backward(s.sortedNodes()) {
 		if n.Status == api.NodeDown {
-			ensure(doctor.NodeDown(n).For(s.info))
+			ensure(problem.NodeDown(n, time.Now()).For(s.info))
 		}
 	}
 	if s.info.Leader == "" {
-		ensure(doctor.NoLeader(s.info).For(s.info))
+		ensure(problem.NoLeader(s.info).For(s.info))
 	}
 	places := map[string]int{} // in all, by Finding.About
 	for _, f := range findings {
@@ -127,10 +128,10 @@ func (s *clusterState) problems(findings []doctor.Finding) (all []notice) {
 }
 
 // withFinding adds a finding to a notice, which may be empty, with a button or else with advice.
-func (s *clusterState) withFinding(n notice, f doctor.Finding) notice {
+func (s *clusterState) withFinding(n notice, f problem.Finding) notice {
 	n.Title = link{capitalized(f.Title()), subjectAddress(f.Subject)}
 	n.Text = append(n.Text, capitalized(f.Problem))
-	if n.Tone = cmp.Or(n.Tone, warn); f.Severity == doctor.Critical {
+	if n.Tone = cmp.Or(n.Tone, warn); f.Severity == problem.Critical {
 		n.Tone = bad
 	}
 	if f.Summary != "" {
@@ -152,13 +153,13 @@ func (s *clusterState) withFinding(n notice, f doctor.Finding) notice {
 }
 
 // isGone reports whether a node, a stack or a service was removed after the examination.
-func (s *clusterState) isGone(subject doctor.Subject) bool {
+func (s *clusterState) isGone(subject problem.Subject) bool {
 	switch subject.Kind {
-	case doctor.KindNode:
+	case problem.KindNode:
 		return s.nodeNamed(subject.ID) == nil
-	case doctor.KindStack:
+	case problem.KindStack:
 		return s.stack(subject.ID) == nil
-	case doctor.KindService:
+	case problem.KindService:
 		return s.service(subject.ID) == nil
 	default:
 		return false

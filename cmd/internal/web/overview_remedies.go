@@ -11,22 +11,22 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/doctor"
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
 )
 
 // subjectAddress returns the address of the page that shows the subject of a finding, or "" if there is none.
-func subjectAddress(s doctor.Subject) string {
+func subjectAddress(s problem.Subject) string {
 	switch s.Kind {
-	case doctor.KindNode, doctor.KindStack, doctor.KindService, doctor.KindVolume:
+	case problem.KindNode, problem.KindStack, problem.KindService, problem.KindVolume:
 		return pathOf(string(s.Kind), s.ID)
-	case doctor.KindCluster:
+	case problem.KindCluster:
 		return nodesSection.Address
-	case doctor.KindBackup:
+	case problem.KindBackup:
 		return backupsSection.Address
-	case doctor.KindImage:
+	case problem.KindImage:
 		return imagesSection.Address
-	case doctor.KindRoute:
+	case problem.KindRoute:
 		return routesSection.Address
 	default:
 		return ""
@@ -35,31 +35,31 @@ func subjectAddress(s doctor.Subject) string {
 
 // remedyButton returns the button for the remedy of a finding, or the zero value if it has none. A remedy that
 // needs a choice, or may lose data, leads to the page that has the facts for it.
-func remedyButton(f doctor.Finding) button {
+func remedyButton(f problem.Finding) button {
 	id := f.Subject.ID
 	call := func(label, action, field string) button {
 		return button{Label: label, Action: action, Fields: map[string]string{field: id}}
 	}
 	switch f.Remedy {
-	case doctor.RemedyRunBackup:
+	case problem.RemedyRunBackup:
 		return call("Back up now", "run-backup", "subject")
-	case doctor.RemedyVerifyBackup:
+	case problem.RemedyVerifyBackup:
 		return call("Verify now", "verify-backup", "subject")
-	case doctor.RemedyRetryRoute:
+	case problem.RemedyRetryRoute:
 		return call("Retry", "retry-route", "host")
-	case doctor.RemedyActivateNode:
+	case problem.RemedyActivateNode:
 		return call("End the drain", "activate-node", "node")
-	case doctor.RemedyTestWebhook:
+	case problem.RemedyTestWebhook:
 		return call("Send a test", "test-webhook", "name")
-	case doctor.RemedyRecoverVolume:
+	case problem.RemedyRecoverVolume:
 		return planButton("Review the recovery", "restore-volume", id)
-	case doctor.RemedyRollBackStack:
+	case problem.RemedyRollBackStack:
 		b := call("Review and roll back", "rollback", "stack")
 		b.Address = pathOf("stack", id)
 		return b
-	case doctor.RemedyCancelOperation:
+	case problem.RemedyCancelOperation:
 		return planButton("Review or cancel", "cancel-operation", id)
-	case doctor.RemedyRebalance:
+	case problem.RemedyRebalance:
 		b := call("Rebalance", "rebalance", "service") // this field only tells the dialogs of a stack's services apart
 		b.Fields["stack"] = f.Subject.Stack
 		b.Ask = &question{Title: "Rebalance stack " + f.Subject.Stack + "?", Confirm: "Rebalance", Text: []string{

@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/doctor"
 	"orch/engine/api"
 	"orch/engine/control/status"
+	"orch/engine/monitor/problem"
 )
 
 // overviewBrowser returns a browser that has logged in to the page of a cluster.
@@ -76,24 +76,24 @@ func TestOverviewOutlivesAHangingDoctor(t *testing.T) {
 }
 
 func TestOverviewAttention(t *testing.T) {
-	late := func(n int) (all []doctor.Finding) {
+	late := func(n int) (all []problem.Finding) {
 		for i := range n {
 			id := fmt.Sprint("shop/v", i)
-			all = append(all, doctor.Finding{
+			all = append(all, problem.Finding{
 				About: "backup of " + id, Problem: "it is late",
-				Subject: doctor.Subject{Kind: doctor.KindBackup, ID: id},
-				Fix:     doctor.Fix{Advice: "run `orch backup run`", Remedy: doctor.RemedyRunBackup},
+				Subject: problem.Subject{Kind: problem.KindBackup, ID: id},
+				Fix:     problem.Fix{Advice: "run `orch backup run`", Remedy: problem.RemedyRunBackup},
 			})
 		}
 		return all
 	}
-	down := doctor.NodeDown(&api.Node{Name: evil})
+	down := problem.NodeDown(&api.Node{Name: evil}, time.Now())
 	down.Consequences = late(5)
 	kill := func(s *clusterState) { s.nodes.Nodes[0].Status, s.nodes.Nodes[0].StatusReason = api.NodeDown, "lately" }
-	gone := doctor.Subject{Kind: doctor.KindStack, ID: "gone"}
+	gone := problem.Subject{Kind: problem.KindStack, ID: "gone"}
 	for name, c := range map[string]struct {
 		spoil      func(*clusterState)
-		findings   []doctor.Finding
+		findings   []problem.Finding
 		err        error
 		isFull     bool
 		has, lacks string
@@ -108,11 +108,11 @@ func TestOverviewAttention(t *testing.T) {
 			spoil: func(s *clusterState) { s.info.Leader = "" }, has: "no leader", lacks: "Nothing needs you",
 		},
 		"down since":   {spoil: kill, has: "lately", lacks: "Nothing needs you"},
-		"down once":    {spoil: kill, findings: []doctor.Finding{down}, has: "Show all 5", lacks: "lately"},
-		"consequences": {findings: []doctor.Finding{down}, isFull: true, has: `value="shop/v4"`, lacks: "Show all"},
-		"starting":     {findings: []doctor.Finding{{Severity: doctor.Transient}}, lacks: "notice"},
-		"critical":     {findings: []doctor.Finding{{Severity: doctor.Critical}}, has: "notice bad", lacks: "warn"},
-		"removed":      {findings: []doctor.Finding{{About: "stack gone", Subject: gone}}, lacks: "/stack/gone"},
+		"down once":    {spoil: kill, findings: []problem.Finding{down}, has: "Show all 5", lacks: "lately"},
+		"consequences": {findings: []problem.Finding{down}, isFull: true, has: `value="shop/v4"`, lacks: "Show all"},
+		"starting":     {findings: []problem.Finding{{Severity: problem.Transient}}, lacks: "notice"},
+		"critical":     {findings: []problem.Finding{{Severity: problem.Critical}}, has: "notice bad", lacks: "warn"},
+		"removed":      {findings: []problem.Finding{{About: "stack gone", Subject: gone}}, lacks: "/stack/gone"},
 		"capped":       {findings: late(5), has: "Show 2 more", lacks: "shop/v3"},
 		"all":          {findings: late(5), isFull: true, has: "shop/v4", lacks: "more"},
 		"viewer": {
@@ -145,10 +145,10 @@ func TestOverviewShowsAPausedRolloutOnce(t *testing.T) {
 	s, cs := overviewState(t, unknownRollouts{newFake(1)})
 	cs.stacks[0].Outcome = api.OutcomePaused
 	cs.service("shop/web").Rollout = &api.Rollout{ServiceId: "shop/web", Outcome: api.OutcomePaused}
-	paused := doctor.Finding{
-		Code: doctor.CodeReleaseHalted, Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
+	paused := problem.Finding{
+		Code: problem.CodeReleaseHalted, Subject: problem.Subject{Kind: problem.KindStack, ID: "shop"},
 	}
-	e := s.attention(t.Context(), cs, diagnosis{at: time.Now(), findings: []doctor.Finding{paused}}, nil, false)
+	e := s.attention(t.Context(), cs, diagnosis{at: time.Now(), findings: []problem.Finding{paused}}, nil, false)
 	require.Len(t, e.Items, 1)
 	require.Equal(t, "rollout:shop/web", e.Items[0].ID)
 	require.Contains(t, e.Items[0].HTML, "notice warn")
@@ -156,11 +156,11 @@ func TestOverviewShowsAPausedRolloutOnce(t *testing.T) {
 
 func TestOverviewShowsAFailedServiceOnce(t *testing.T) {
 	_, cs := overviewState(t, newFake(1))
-	web := doctor.Subject{Kind: doctor.KindService, ID: "shop/web"}
-	all := cs.problems([]doctor.Finding{{
-		Problem: "it has no database", Subject: web, Fix: doctor.Fix{See: web}, Consequences: []doctor.Finding{{
-			Code: doctor.CodeReleaseFailed, Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
-			Problem: "a probe failed", Fix: doctor.Fix{Remedy: doctor.RemedyRollBackStack},
+	web := problem.Subject{Kind: problem.KindService, ID: "shop/web"}
+	all := cs.problems([]problem.Finding{{
+		Problem: "it has no database", Subject: web, Fix: problem.Fix{See: web}, Consequences: []problem.Finding{{
+			Code: problem.CodeReleaseFailed, Subject: problem.Subject{Kind: problem.KindStack, ID: "shop"},
+			Problem: "a probe failed", Fix: problem.Fix{Remedy: problem.RemedyRollBackStack},
 		}},
 	}})
 	require.Len(t, all, 1)
@@ -185,9 +185,9 @@ func TestPagesSayOnceWhatServesAfterARollback(t *testing.T) {
 	}
 	p.cs.stacks[0], p.cs.nodes, p.cs.info.Leader = st, &api.ListNodesResponse{}, "n"
 	p.client = &stackCluster{cluster: c.cluster, releases: []*api.Release{{Number: 3, Reason: why}}}
-	overview := p.cs.stackCards(false).Render() + p.cs.problems([]doctor.Finding{{
+	overview := p.cs.stackCards(false).Render() + p.cs.problems([]problem.Finding{{
 		About: "stack shop", Summary: status.AftermathOf(st).Summary(), Problem: why,
-		Subject: doctor.Subject{Kind: doctor.KindStack, ID: "shop"},
+		Subject: problem.Subject{Kind: problem.KindStack, ID: "shop"},
 	}})[0].element("n").Render()
 	pages := []string{overview, p.open("/stack/shop")(), p.openWith(newServiceCluster(2), "/service/shop/web")()}
 	for _, page := range pages {
@@ -264,20 +264,20 @@ func (c *adminCluster) TestWebhook(
 
 func TestRemedies(t *testing.T) {
 	c := newAdminCluster()
-	apply := func(remedy doctor.Remedy, subject doctor.Subject) (string, error) {
-		b := remedyButton(doctor.Finding{Fix: doctor.Fix{Remedy: remedy}, Subject: subject})
+	apply := func(remedy problem.Remedy, subject problem.Subject) (string, error) {
+		b := remedyButton(problem.Finding{Fix: problem.Fix{Remedy: remedy}, Subject: subject})
 		form := url.Values{}
 		for name, value := range b.Fields {
 			form.Set(name, value)
 		}
 		return actionNamed(b.Action)(t.Context(), c, form)
 	}
-	text, err := apply(doctor.RemedyRebalance, doctor.Subject{ID: "shop/web", Stack: "shop"})
+	text, err := apply(problem.RemedyRebalance, problem.Subject{ID: "shop/web", Stack: "shop"})
 	require.NoError(t, err)
 	require.Equal(t, "Moving 1 task. Skipped a/b: busy.", text)
-	_, err = apply(doctor.RemedyActivateNode, doctor.Subject{ID: "n1"})
+	_, err = apply(problem.RemedyActivateNode, problem.Subject{ID: "n1"})
 	require.NoError(t, err)
 	require.Equal(t, []string{"rebalance shop", "active n1"}, c.did)
-	_, err = apply(doctor.RemedyTestWebhook, doctor.Subject{ID: "ops"})
+	_, err = apply(problem.RemedyTestWebhook, problem.Subject{ID: "ops"})
 	require.EqualError(t, err, "ops answered 404")
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/doctor"
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
 )
 
 // testOperators have ever more rights over the stack shop.
@@ -111,16 +111,16 @@ func TestEveryPageOffersWhatItsOperatorMayDo(t *testing.T) {
 }
 
 func TestRemediesAreOfferedToThoseWhoMayApplyThem(t *testing.T) {
-	for remedy, want := range map[doctor.Remedy]string{
-		doctor.RemedyRunBackup: "run-backup", doctor.RemedyVerifyBackup: "verify-backup",
-		doctor.RemedyRecoverVolume: "Review", doctor.RemedyCancelOperation: "Review",
-		doctor.RemedyRollBackStack: "Review", doctor.RemedyRetryRoute: "| retry-route",
-		doctor.RemedyActivateNode: "|| activate-node", doctor.RemedyTestWebhook: "|| test-webhook",
-		doctor.RemedyRebalance: "|| rebalance",
+	for remedy, want := range map[problem.Remedy]string{
+		problem.RemedyRunBackup: "run-backup", problem.RemedyVerifyBackup: "verify-backup",
+		problem.RemedyRecoverVolume: "Review", problem.RemedyCancelOperation: "Review",
+		problem.RemedyRollBackStack: "Review", problem.RemedyRetryRoute: "| retry-route",
+		problem.RemedyActivateNode: "|| activate-node", problem.RemedyTestWebhook: "|| test-webhook",
+		problem.RemedyRebalance: "|| rebalance",
 	} {
 		cs := &clusterState{}
-		f := doctor.Finding{Fix: doctor.Fix{Remedy: remedy}, Subject: doctor.Subject{ID: "shop/data", Stack: "shop"}}
-		if remedy == doctor.RemedyRollBackStack {
+		f := problem.Finding{Fix: problem.Fix{Remedy: remedy}, Subject: problem.Subject{ID: "shop/data", Stack: "shop"}}
+		if remedy == problem.RemedyRollBackStack {
 			f.Subject.ID = "shop"
 		}
 		checkOffers(t, cs, want, func() string {

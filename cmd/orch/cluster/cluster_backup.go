@@ -12,9 +12,9 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/local"
-	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
+	"orch/engine/monitor/problem"
 	"orch/engine/security/ca"
 	"orch/internal/atomicfile"
 )
@@ -92,7 +92,7 @@ func recoverCluster(cmd *cobra.Command, dir string, yes bool) error {
 	if f, err := datadir.Read(dir); err == nil {
 		if lost := local.LostAddress(f); lost != "" {
 			return fmt.Errorf("the other engines may well have a leader that can't reach this one: %s; first, %s",
-				lost, render.AdvertiseHint)
+				lost, problem.AdvertiseHint)
 		}
 	}
 	running := clients.DaemonRunning(dir)

@@ -12,6 +12,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/doctor"
 	"orch/cmd/internal/term"
+	"orch/engine/monitor/problem"
 	"orch/engine/security/grants"
 	"orch/internal/shellwords"
 )
@@ -64,7 +65,7 @@ how clients reach hostnames.`,
 }
 
 // printFinding prints a finding with its fix, and its consequences below it.
-func printFinding(w io.Writer, f doctor.Finding, indent string) {
+func printFinding(w io.Writer, f problem.Finding, indent string) {
 	fmt.Fprintf(w, "%s%s: %s\n%[1]s    %[4]s\n", indent, term.Line(f.Title()), term.Line(f.Problem),
 		term.Line(f.Advice))
 	if len(f.Consequences) > 0 {

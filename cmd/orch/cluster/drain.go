@@ -13,10 +13,10 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/drain"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/volume/drain"
 	"orch/internal/span"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/drain"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/engine/volume/drain"
 )
 
 // volumesOn returns the volumes that have to move before a node can be retired. A cluster that doesn't record its

@@ -12,10 +12,11 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/drain"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
+	"orch/engine/volume/drain"
 )
 
 func nodeCommand() *cobra.Command {
@@ -63,7 +64,7 @@ error. -o wide adds labels, runtimes, resources, addresses and versions.`,
 				role += " (leader)"
 			}
 			t.Add(n.Name, role, n.Status, n.Availability, cli.Ago(n.StatusSince), labels(n.Labels), runtimes(n),
-				cmp.Or(unfit[n.Id], n.StatusReason, render.LostNodeAddress(n), drain.StopNote(n)),
+				cmp.Or(unfit[n.Id], n.StatusReason, problem.LostNodeAddress(n), drain.StopNote(n)),
 				fmt.Sprintf("%g", cpus(n)),
 				fmt.Sprintf("%d MiB", memory(n)), nodeAddress(n), n.Id, n.Facts.GetVersion())
 		}
@@ -107,7 +108,7 @@ func printNode(cmd *cobra.Command, r *api.InspectNodeResponse) {
 		line("drain", "%s", drain.StopNote(n))
 	}
 	line("labels", "%s", labels(n.Labels))
-	line("address", "%s  %s", nodeAddress(n), render.LostNodeAddress(n))
+	line("address", "%s  %s", nodeAddress(n), problem.LostNodeAddress(n))
 	if e := r.Engine; e != nil {
 		line("engine", "%s, log entry %d  %s", e.State, e.Applied, e.Reason)
 	}

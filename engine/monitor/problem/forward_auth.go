@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"fmt"
@@ -8,12 +8,12 @@ import (
 )
 
 // examineForwardAuth adds the routes whose authentication service an operator has stopped, which has no finding itself.
-func (p *clusterStatus) examineForwardAuth(add func(Finding)) {
+func (p *Evidence) examineForwardAuth(add func(Finding)) {
 	starts := p.startCommands()
 	var specs []*api.RouteSpec
 	var services []string
 	for _, isStopped := range []bool{false, true} { // of two equal routes, the running one serves
-		for _, r := range p.routes {
+		for _, r := range p.Routes {
 			if r.Spec != nil && r.Redirect == "" && (starts[r.Service] != "") == isStopped {
 				specs, services = append(specs, r.Spec), append(services, r.Service)
 			}
@@ -38,9 +38,9 @@ func (p *clusterStatus) examineForwardAuth(add func(Finding)) {
 }
 
 // startCommands returns the commands that start the services which are stopped or scaled to 0, by service id.
-func (p *clusterStatus) startCommands() map[string]string {
+func (p *Evidence) startCommands() map[string]string {
 	all := map[string]string{}
-	for _, s := range p.stacks {
+	for _, s := range p.Stacks {
 		for _, svc := range s.Services {
 			switch id := spec.ServiceID(s.Stack, svc.Name); {
 			case s.Stopped:

@@ -1,59 +1,27 @@
-package doctor
+package problem
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
-	"orch/cmd/internal/cli"
-	"orch/cmd/internal/clients"
-	"orch/cmd/internal/drain"
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
+	"orch/engine/volume/drain"
+	"orch/internal/span"
 )
 
 // failureNotice is how long a failed operation on a volume counts as a problem.
 const failureNotice = 24 * time.Hour
 
-// fetchVolumes gets the volumes, and the tasks of the drained nodes that have some.
-func (p *clusterStatus) fetchVolumes(ctx context.Context, client clients.Cluster) error {
-	if !p.info.Cluster.GetVolumesRecorded() {
-		return nil
-	}
-	r, err := client.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{}))
-	if err != nil {
-		return err
-	}
-	p.volumes = slices.DeleteFunc(r.Msg.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
-	trash, err := client.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{Trash: true}))
-	if err != nil {
-		return err
-	}
-	p.orphans = slices.DeleteFunc(trash.Msg.Volumes, func(v *api.VolumeStatus) bool { return v.Problem == "" })
-	for _, n := range p.nodes {
-		isTied := func(v *api.VolumeStatus) bool { return drain.IsTiedTo(v.Row, n) }
-		if n.Availability != api.NodeDrain || !slices.ContainsFunc(p.volumes, isTied) {
-			continue
-		}
-		tasks, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Node: n.Id}))
-		if err != nil {
-			return err
-		}
-		p.undrained = append(p.undrained, tasks.Msg.Tasks...)
-	}
-	return nil
-}
-
 // examineVolumes adds the problems of volumes, of their operations, and those that they cause on nodes.
-func (p *clusterStatus) examineVolumes(add func(Finding)) {
+func (p *Evidence) examineVolumes(add func(Finding)) {
 	onNode := map[string][]*api.VolumeStatus{} // by id
 	operations := map[string]bool{}            // by id: several rows may have one
-	for _, v := range p.volumes {
+	for _, v := range p.Volumes {
 		onNode[v.Row.NodeId] = append(onNode[v.Row.NodeId], v)
 		if v.Problem != "" {
 			f := subject(KindVolume, v.Id).finding(CodeVolumeUnusable, v.Problem, v.Advice).withEngineAdvice()
@@ -67,17 +35,17 @@ func (p *clusterStatus) examineVolumes(add func(Finding)) {
 			p.examineOperation(v, add)
 		}
 	}
-	for _, v := range p.orphans {
+	for _, v := range p.Orphans {
 		add(subject(KindVolume, v.Id).finding(CodeVolumeOrphaned, v.Problem, v.Advice))
 	}
-	for _, n := range p.nodes {
+	for _, n := range p.Nodes {
 		if n.Status != api.NodeUp {
 			continue
 		}
 		node := subject(KindNode, n.Name)
 		var all, holding []string
 		for _, v := range onNode[n.Id] {
-			if all = append(all, v.Id); drain.IsTiedTo(v.Row, n) && drain.IsHeldUpBy(v, p.undrained) {
+			if all = append(all, v.Id); drain.IsTiedTo(v.Row, n) && drain.IsHeldUpBy(v, p.Undrained) {
 				holding = append(holding, v.Id)
 			}
 		}
@@ -99,10 +67,10 @@ func (p *clusterStatus) examineVolumes(add func(Finding)) {
 }
 
 // stopWait returns what the first task that a drain has yet to stop on a node waits for.
-func (p *clusterStatus) stopWait(n *api.Node) string {
-	for _, t := range p.undrained {
+func (p *Evidence) stopWait(n *api.Node) string {
+	for _, t := range p.Undrained {
 		if t.NodeId == n.Id && state.Wanted(t) && t.Wait != nil {
-			return t.SlotId + ": " + t.Wait.Reason
+			return t.SlotId + ": " + phrase.Reason(t.Wait)
 		}
 	}
 	return "`orch node ps " + n.Name + "` lists them"
@@ -110,8 +78,8 @@ func (p *clusterStatus) stopWait(n *api.Node) string {
 
 // withReplicaAdvice adds to the finding about a node that is down how to give up its replicas, if it has any. That
 // command names the way out if they have no peers left.
-func (p *clusterStatus) withReplicaAdvice(f Finding, n *api.Node) Finding {
-	if slices.ContainsFunc(p.volumes, func(v *api.VolumeStatus) bool { return v.Replica && v.Row.NodeId == n.Id }) {
+func (p *Evidence) withReplicaAdvice(f Finding, n *api.Node) Finding {
+	if slices.ContainsFunc(p.Volumes, func(v *api.VolumeStatus) bool { return v.Replica && v.Row.NodeId == n.Id }) {
 		f.Advice = restartAdvice + "; if it is gone for good, add a node unless one is spare, run `orch volume " +
 			"abandon --replicas --node " + n.Name + "` once it has been down for 2 minutes, recover any other " +
 			"volumes, and run `orch node rm " + n.Name + "`"
@@ -120,17 +88,18 @@ func (p *clusterStatus) withReplicaAdvice(f Finding, n *api.Node) Finding {
 }
 
 // examineOperation adds the newest operation on a volume if it waits, or has failed recently.
-func (p *clusterStatus) examineOperation(v *api.VolumeStatus, add func(Finding)) {
+func (p *Evidence) examineOperation(v *api.VolumeStatus, add func(Finding)) {
 	volume, op := subject(KindVolume, v.Id), v.Row.Operation
 	switch {
 	case volumeop.Of(op).Routine: // the state of its backups says what is wrong
 	case v.Row.Busy() && op.Wait != nil && !op.Committed():
 		add(volume.finding(CodeOperationWaiting,
-			fmt.Sprintf("its %s is waiting: %s", volumeop.Of(op).Noun, op.Wait.Reason),
+			fmt.Sprintf("its %s is waiting: %s", volumeop.Of(op).Noun, phrase.Reason(op.Wait)),
 			fmt.Sprintf("`%s` cancels the %s", volumeop.CancelCommand(v.Row), volumeop.Of(op).Noun)).
 			withRemedy(RemedyCancelOperation))
-	case op.Outcome == api.OutcomeFailed && p.now.Sub(op.EndedAt.AsTime()) < failureNotice:
-		problem := fmt.Sprintf("its %s failed %s ago: %s", volumeop.Of(op).Noun, cli.Ago(op.EndedAt), op.Reason)
+	case op.Outcome == api.OutcomeFailed && p.Now.Sub(op.EndedAt.AsTime()) < failureNotice:
+		problem := fmt.Sprintf("its %s failed %s ago: %s", volumeop.Of(op).Noun,
+			span.Coarse(p.Now.Sub(op.EndedAt.AsTime())), phrase.Reason(op))
 		cause := p.downNode(func(n *api.Node) bool {
 			isNeeded := n.Id == op.Target || n.Id == op.Source && op.Kind == api.OperationMove && !op.Committed()
 			return isNeeded && !op.EndedAt.AsTime().Before(n.StatusSince.AsTime())
@@ -158,11 +127,14 @@ func retryAdvice(v *api.VolumeStatus) (string, Remedy) {
 	return kind.Retry.Fill(v.Id, v.Node, ""), ""
 }
 
-func (p *clusterStatus) hasConverged(stack string) bool {
-	return slices.ContainsFunc(p.stacks, func(s *api.StackStatus) bool { return s.Stack == stack && s.Converged })
+func (p *Evidence) hasConverged(stack string) bool {
+	return slices.ContainsFunc(p.Stacks, func(s *api.StackStatus) bool { return s.Stack == stack && s.Converged })
 }
 
 // volumeList returns ids as "volume shop/data" or "volumes shop/data, shop/files".
 func volumeList(ids []string) string {
-	return cli.Plural(len(ids), "volume") + " " + strings.Join(ids, ", ")
+	if len(ids) == 1 {
+		return "volume " + ids[0]
+	}
+	return "volumes " + strings.Join(ids, ", ")
 }

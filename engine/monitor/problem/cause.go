@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"cmp"
@@ -36,8 +36,8 @@ func fold(all []Finding) []Finding {
 }
 
 // downNode returns the first node that is down and matches, or the zero value.
-func (p *clusterStatus) downNode(matches func(*api.Node) bool) Subject {
-	for _, n := range p.nodes {
+func (p *Evidence) downNode(matches func(*api.Node) bool) Subject {
+	for _, n := range p.Nodes {
 		if n.Status == api.NodeDown && matches(n) {
 			return subject(KindNode, n.Name)
 		}

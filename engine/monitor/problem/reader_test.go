@@ -1,10 +1,9 @@
-package doctor
+package problem
 
 import (
-	"context"
 	"testing"
+	"time"
 
-	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
@@ -29,26 +28,10 @@ func TestAdviceSaysWhomToAsk(t *testing.T) {
 		"run `orch stack stop blog`":         {"", "", blog, blog},
 		"run `orch service scale blog/db=1`": {"", "", blog, blog},
 	} {
-		down := NodeDown(&api.Node{Name: "a"})
+		down := NodeDown(&api.Node{Name: "a"}, time.Time{})
 		down.Consequences = []Finding{subject(KindService, "shop/web").finding(CodeServiceWarning, "", advice)}
 		for i, reader := range readers {
 			require.Equal(t, advice+remarks[i], down.For(reader).Consequences[0].Advice, reader)
 		}
 	}
-}
-
-// viewedCluster is a brokenCluster as a viewer sees it.
-type viewedCluster struct{ brokenCluster }
-
-func (viewedCluster) Info(
-	context.Context, *connect.Request[api.InfoRequest],
-) (*connect.Response[api.InfoResponse], error) {
-	return connect.NewResponse(&api.InfoResponse{Leader: "a", Role: api.RoleView}), nil
-}
-
-func TestAReportIsForItsReader(t *testing.T) {
-	report, err := Examine(t.Context(), viewedCluster{}, Options{})
-	require.NoError(t, err)
-	require.False(t, report.ForAdmin)
-	require.Contains(t, report.Findings[0].Advice, "pass this on to an admin: ")
 }

@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"testing"
@@ -17,7 +17,7 @@ import (
 
 // withDeadNode returns a simulated cluster three hours after its engine c has died. That has a database with a volume
 // and backups, a task of a global service, and a replica that fits nowhere else. fault happens while c is still up.
-func withDeadNode(t *testing.T, fault func(*simulate.World)) *clusterStatus {
+func withDeadNode(t *testing.T, fault func(*simulate.World)) *Evidence {
 	w, p, hour := simulate.New(), healthy(), simulate.Duration(time.Hour)
 	for _, id := range []string{"a", "b", "c"} {
 		require.NoError(t, w.NodeUp(&api.Node{Id: id}))
@@ -48,19 +48,19 @@ func withDeadNode(t *testing.T, fault func(*simulate.World)) *clusterStatus {
 	require.NoError(t, w.Advance(3*time.Hour))
 
 	v := w.State.View()
-	p.now, p.nodes, p.info.Engines[2].State = w.Now, v.Nodes(), api.EngineUnreachable
-	p.stacks, p.backups = []*api.StackStatus{status.Stack(v, "shop", w.Now)}, backup.Statuses(v, w.Now, "shop")
-	p.network = []*api.Finding{{Node: "c", What: api.CheckNode}, {Node: "a", Peer: "c", What: api.CheckMesh}}
+	p.Now, p.Nodes, p.Info.Engines[2].State = w.Now, v.Nodes(), api.EngineUnreachable
+	p.Stacks, p.Backups = []*api.StackStatus{status.Stack(v, "shop", w.Now)}, backup.Statuses(v, w.Now, "shop")
+	p.Network = []*api.Finding{{Node: "c", What: api.CheckNode}, {Node: "a", Peer: "c", What: api.CheckMesh}}
 	row := v.Volumes()[0]
 	d := volume.Diagnose(v, row)
-	p.volumes = []*api.VolumeStatus{
+	p.Volumes = []*api.VolumeStatus{
 		{Id: row.Id, Node: row.NodeName, Row: row, Condition: d.Condition, Problem: d.Problem, Advice: d.Advice},
 	}
-	p.tasks = map[string][]*api.Task{}
+	p.Tasks = map[string][]*api.Task{}
 	for _, task := range v.Tasks() {
 		if state.Wanted(task) {
 			known := phrase.Worded(status.Known(task, v.Node(task.NodeId)))
-			p.tasks[task.ServiceId] = append(p.tasks[task.ServiceId], known)
+			p.Tasks[task.ServiceId] = append(p.Tasks[task.ServiceId], known)
 		}
 	}
 	return p
@@ -75,8 +75,8 @@ func abouts(findings []Finding) (all []string) {
 
 func TestADeadNodeIsOneFinding(t *testing.T) {
 	p := withDeadNode(t, nil)
-	p.info.Autolock = true
-	all := p.examine()
+	p.Info.Autolock = true
+	all := p.Examine()
 	require.Equal(t, []string{"node c"}, abouts(all))
 	require.Equal(t, Critical, all[0].Severity)
 	of := all[0].Consequences
@@ -92,26 +92,26 @@ func TestADeadNodeHidesNoOtherFault(t *testing.T) {
 	for _, c := range []struct {
 		about  string
 		before func(*simulate.World)
-		after  func(*clusterStatus)
+		after  func(*Evidence)
 	}{
 		{about: "backup of shop/data", before: func(w *simulate.World) { w.TargetFault("offsite", "full") }},
-		{about: "backup of shop/data", after: func(p *clusterStatus) { p.backups[0].State = api.BackupRefuted }},
+		{about: "backup of shop/data", after: func(p *Evidence) { p.Backups[0].State = api.BackupRefuted }},
 		{about: "service shop/log", before: func(w *simulate.World) { w.SetReady("shop/log.a#1", false) }},
 		{about: "service shop/db", before: func(w *simulate.World) {
 			w.Break("db", "no config", -1, -1)
 			w.End("shop/db.1#1", "no config")
 		}},
-		{about: "service shop/web", after: func(p *clusterStatus) { // the replacement can't start
-			p.tasks["shop/web"] = append(p.tasks["shop/web"], &api.Task{NodeId: "a", Failures: 1})
+		{about: "service shop/web", after: func(p *Evidence) { // the replacement can't start
+			p.Tasks["shop/web"] = append(p.Tasks["shop/web"], &api.Task{NodeId: "a", Failures: 1})
 		}},
-		{about: "service shop/db", after: func(p *clusterStatus) { p.stacks[0].Services[0].Warning = "an alert" }},
-		{about: "volume shop/data", after: func(p *clusterStatus) { p.volumes[0].Row = &api.Volume{Missing: true} }},
-		{about: "engine c", after: func(p *clusterStatus) { p.info.Engines[2].Damage = "torn" }},
-		{about: "node a", after: func(p *clusterStatus) { p.network[1].Peer = "b" }},
-		{about: "route shop.test", after: func(p *clusterStatus) {
-			p.routes[0].Certificate.State = api.CertificateFailing
+		{about: "service shop/db", after: func(p *Evidence) { p.Stacks[0].Services[0].Warning = "an alert" }},
+		{about: "volume shop/data", after: func(p *Evidence) { p.Volumes[0].Row = &api.Volume{Missing: true} }},
+		{about: "engine c", after: func(p *Evidence) { p.Info.Engines[2].Damage = "torn" }},
+		{about: "node a", after: func(p *Evidence) { p.Network[1].Peer = "b" }},
+		{about: "route shop.test", after: func(p *Evidence) {
+			p.Routes[0].Certificate.State = api.CertificateFailing
 		}},
-		{about: "stack shop", after: func(p *clusterStatus) {
+		{about: "stack shop", after: func(p *Evidence) {
 			failRelease(p, &api.ReleaseStep{Service: "db", State: api.StepFailed})
 		}},
 	} {
@@ -119,26 +119,26 @@ func TestADeadNodeHidesNoOtherFault(t *testing.T) {
 		if c.after != nil {
 			c.after(p)
 		}
-		require.ElementsMatch(t, []string{"node c", c.about}, abouts(p.examine()))
+		require.ElementsMatch(t, []string{"node c", c.about}, abouts(p.Examine()))
 	}
 }
 
 func TestADeadNodeExplainsAFailedMoveButNotAFailedRecovery(t *testing.T) {
 	for kind, want := range map[string]int{api.OperationMove: 1, api.OperationRecover: 2} {
 		p := withDeadNode(t, nil)
-		p.volumes[0].Row = &api.Volume{Operation: &api.VolumeOperation{
-			Kind: kind, Source: "c", Target: "a", Outcome: api.OutcomeFailed, EndedAt: p.nodes[2].StatusSince,
+		p.Volumes[0].Row = &api.Volume{Operation: &api.VolumeOperation{
+			Kind: kind, Source: "c", Target: "a", Outcome: api.OutcomeFailed, EndedAt: p.Nodes[2].StatusSince,
 		}}
-		require.Len(t, p.examine(), want, kind)
+		require.Len(t, p.Examine(), want, kind)
 	}
 }
 
 func TestAFindingIsAsSevereAsItsConsequence(t *testing.T) {
 	p := healthy()
-	p.stacks[0].Services[0] = &api.ServiceStatus{Name: "web", Want: 2, Ready: 1, State: api.ServiceDegraded}
-	require.Equal(t, Warning, p.examine()[0].Severity)
+	p.Stacks[0].Services[0] = &api.ServiceStatus{Name: "web", Want: 2, Ready: 1, State: api.ServiceDegraded}
+	require.Equal(t, Warning, p.Examine()[0].Severity)
 	failRelease(p, &api.ReleaseStep{Service: "web", State: api.StepFailed})
-	all := p.examine()
+	all := p.Examine()
 	require.Equal(t, []string{"service shop/web"}, abouts(all))
 	require.Equal(t, []string{"stack shop"}, abouts(all[0].Consequences))
 	require.Equal(t, Critical, all[0].Severity)
@@ -147,8 +147,8 @@ func TestAFindingIsAsSevereAsItsConsequence(t *testing.T) {
 func TestAStartingServiceIsTransientUnlessItIsUnplaced(t *testing.T) {
 	for node, want := range map[string]Severity{"a": Transient, "": Critical} {
 		p := healthy()
-		p.stacks[0].Services[0] = &api.ServiceStatus{Name: "web", Want: 1}
-		p.tasks = map[string][]*api.Task{"shop/web": {{NodeId: node}}}
-		require.Equal(t, want, p.examine()[0].Severity)
+		p.Stacks[0].Services[0] = &api.ServiceStatus{Name: "web", Want: 1}
+		p.Tasks = map[string][]*api.Task{"shop/web": {{NodeId: node}}}
+		require.Equal(t, want, p.Examine()[0].Severity)
 	}
 }

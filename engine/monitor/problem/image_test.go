@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"strings"
@@ -29,15 +29,15 @@ func TestDoctorCountsCopiesOfImages(t *testing.T) {
 		"named by no releases": {engines: "a"},
 	} {
 		p, got := healthy(), ""
-		p.stacks[0].Release = 2
+		p.Stacks[0].Release = 2
 		if c.down {
-			p.info.Engines[2].State = api.EngineUnreachable
+			p.Info.Engines[2].State = api.EngineUnreachable
 		}
-		p.images = []*api.ListedImage{{
-			Image:    &api.Image{Stack: "shop", Id: "sha256:1a", PushedAt: timestamppb.New(p.now.Add(-c.age))},
+		p.Images = []*api.ListedImage{{
+			Image:    &api.Image{Stack: "shop", Id: "sha256:1a", PushedAt: timestamppb.New(p.Now.Add(-c.age))},
 			Releases: c.releases, Engines: strings.Fields(c.engines), Nodes: strings.Fields(c.nodes),
 		}}
-		for _, f := range p.examine() {
+		for _, f := range p.Examine() {
 			if f.About == "image 1a of stack shop" {
 				got += f.Problem
 			}

@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"cmp"
@@ -10,20 +10,19 @@ import (
 	"orch/engine/api"
 )
 
-// examine returns all problems, those of the cluster first.
-func (p *clusterStatus) examine() (all []Finding) {
+// Examine returns all problems, those of the cluster first.
+func (p *Evidence) Examine() (all []Finding) {
 	add := func(f Finding) { all = append(all, f) }
-	if p.info.Leader == "" {
-		examineOwnAddress(p.info.NodeId, add)
-		add(NoLeader(p.info))
+	if p.Info.Leader == "" {
+		add(NoLeader(p.Info))
 	}
 	p.examineCommits(add)
-	for _, e := range p.info.Engines {
+	for _, e := range p.Info.Engines {
 		if e.Damage != "" {
 			add(p.damagedEngine(e))
 		} else if e.State == api.EngineUnreachable {
 			advice := restartAdvice
-			if p.info.Autolock {
+			if p.Info.Autolock {
 				advice += "; on that host, run `orch cluster unlock` if it has restarted"
 			}
 			node := subject(KindNode, e.Name)
@@ -31,12 +30,12 @@ func (p *clusterStatus) examine() (all []Finding) {
 				causedBy(node))
 		}
 	}
-	for _, n := range p.nodes {
+	for _, n := range p.Nodes {
 		p.node(n, add)
 	}
 	p.networks(add)
 	versions := map[string][]string{}
-	for _, n := range p.nodes {
+	for _, n := range p.Nodes {
 		if v := n.Facts.GetVersion(); v != "" {
 			versions[v] = append(versions[v], n.Name)
 		}
@@ -52,18 +51,18 @@ func (p *clusterStatus) examine() (all []Finding) {
 	p.examineVolumes(add)
 	p.examineBackups(add)
 	p.examineImages(add)
-	for _, s := range p.stacks {
+	for _, s := range p.Stacks {
 		p.examineStack(s, add)
 	}
 	p.examineForwardAuth(add)
-	for _, r := range p.routes {
+	for _, r := range p.Routes {
 		if c := r.Certificate; c.GetState() == api.CertificateFailing {
 			add(subject(KindRoute, r.Host).finding(CodeCertificateNotRenewed,
 				"its certificate can't be renewed: "+c.Reason, "run `orch route check "+r.Host+"`").
 				withRemedy(RemedyRetryRoute))
 		}
 	}
-	for _, h := range p.webhooks {
+	for _, h := range p.Webhooks {
 		if h.Error != "" {
 			add(subject(KindWebhook, h.Name).finding(CodeWebhookFailing, h.Error, "run `orch webhook test "+h.Name+"`").
 				withRemedy(RemedyTestWebhook))

@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"testing"
@@ -41,7 +41,7 @@ func TestRoles(t *testing.T) {
 		}, nil},
 	} {
 		p := healthy()
-		stack, s := p.stacks[0], p.stacks[0].Services[0]
+		stack, s := p.Stacks[0], p.Stacks[0].Services[0]
 		stack.Outcome, s.Want, s.Running, s.Ready = api.OutcomeSucceeded, 3, 3, 3
 		s.Roles = []*api.RoleStatus{
 			{Name: "primary", Single: true, Tasks: []string{"shop/web.1#1"}},
@@ -49,7 +49,7 @@ func TestRoles(t *testing.T) {
 		}
 		c.spoil(stack, s)
 		var got []found
-		for _, f := range p.examine() {
+		for _, f := range p.Examine() {
 			got = append(got, found{f.Code, f.Severity})
 		}
 		require.Equal(t, c.want, got, name)

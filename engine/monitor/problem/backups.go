@@ -1,29 +1,14 @@
-package doctor
+package problem
 
 import (
-	"context"
 	"fmt"
 
-	"connectrpc.com/connect"
-
-	"orch/cmd/internal/clients"
 	"orch/engine/api"
 )
 
-func (p *clusterStatus) fetchBackups(ctx context.Context, client clients.Cluster) error {
-	r, err := client.ListBackups(ctx, connect.NewRequest(&api.ListBackupsRequest{}))
-	if connect.CodeOf(err) == connect.CodeUnimplemented { // an engine of an older version
-		return nil
-	}
-	if err == nil {
-		p.backups = r.Msg.Statuses
-	}
-	return err
-}
-
 // examineBackups adds the backups that are late, failing or refuted.
-func (p *clusterStatus) examineBackups(add func(Finding)) {
-	for _, st := range p.backups {
+func (p *Evidence) examineBackups(add func(Finding)) {
+	for _, st := range p.Backups {
 		about := "backup of " + st.Subject
 		switch {
 		case st.State == api.BackupOK, st.State == api.BackupPending, st.State == api.BackupOff:
@@ -39,7 +24,7 @@ func (p *clusterStatus) examineBackups(add func(Finding)) {
 }
 
 // backupCause returns the node of a backup's data, if the backup has only been late or failing since that went down.
-func (p *clusterStatus) backupCause(st *api.BackupStatus) Subject {
+func (p *Evidence) backupCause(st *api.BackupStatus) Subject {
 	return p.downNode(func(n *api.Node) bool {
 		since := n.StatusSince.AsTime()
 		isExplained := st.State == api.BackupLate && st.LateAt.AsTime().After(since)

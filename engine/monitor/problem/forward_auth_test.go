@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"testing"
@@ -19,21 +19,21 @@ func TestDoctorReportsAStoppedAuthenticationService(t *testing.T) {
 		{"app/zero", "sso/a", "", "^$"},
 	} {
 		p := healthy()
-		p.stacks = []*api.StackStatus{
+		p.Stacks = []*api.StackStatus{
 			{Stack: "sso", Stopped: true, Services: []*api.ServiceStatus{{Name: "a"}}},
 			{Stack: "app", Services: []*api.ServiceStatus{
 				{Name: "zero", Mode: api.ModeReplicated, Converged: true},
 				{Name: "sleeper", Mode: api.ModeReplicated, Converged: true, Autoscale: &api.AutoscaleSpec{}},
 			}},
 		}
-		p.routes = []*api.RouteStatus{
+		p.Routes = []*api.RouteStatus{
 			{Service: "sso/a", Spec: &api.RouteSpec{Host: "sso.test", Path: "/"}},
 			{Service: "sso/a", Spec: &api.RouteSpec{Host: "moved.test", Path: "/"}},
 			{Service: "new/a", Spec: &api.RouteSpec{Host: "moved.test", Path: "/"}},
 			{Service: c.site, Spec: &api.RouteSpec{ForwardAuth: &api.ForwardAuth{Service: c.service, Url: c.url}}},
 		}
 		got := ""
-		for _, f := range p.examine() {
+		for _, f := range p.Examine() {
 			got += f.Advice
 		}
 		require.Regexp(t, c.want, got, c)

@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"fmt"
@@ -9,18 +9,21 @@ import (
 const stallNotice = 5 * time.Second
 
 // isStalled reports whether the cluster has a leader that can't commit.
-func (p *clusterStatus) isStalled() bool { return p.info.CommitStall.AsDuration() >= stallNotice }
+func (p *Evidence) isStalled() bool { return p.Info.CommitStall.AsDuration() >= stallNotice }
 
-func (p *clusterStatus) examineCommits(add func(Finding)) {
+// IsLed reports whether the cluster has a leader that works. Only that can ask nodes.
+func (p *Evidence) IsLed() bool { return p.Info.Leader != "" && !p.isStalled() }
+
+func (p *Evidence) examineCommits(add func(Finding)) {
 	if !p.isStalled() {
 		return
 	}
 	advice := "check the leader's disk"
-	if len(p.info.Engines) > 1 {
+	if len(p.Info.Engines) > 1 {
 		advice = "a large release on a slow link only needs time; otherwise check the engines' disks, and the " +
 			"bandwidth and MTU between them"
 	}
 	problem := fmt.Sprintf("changes are waiting, and the leader has committed nothing for %s",
-		p.info.CommitStall.AsDuration().Round(time.Second))
+		p.Info.CommitStall.AsDuration().Round(time.Second))
 	add(subject(KindCluster, "").finding(CodeCommitsStalled, problem, advice).criticalIf(true))
 }

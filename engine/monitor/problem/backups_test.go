@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"testing"
@@ -10,7 +10,7 @@ import (
 
 func TestDoctorReportsBackups(t *testing.T) {
 	p := healthy()
-	p.backups = []*api.BackupStatus{
+	p.Backups = []*api.BackupStatus{
 		{Subject: api.ClusterSubject, Target: "offsite", State: api.BackupFailing, Problem: "full", Advice: "x"},
 		{Subject: "shop/a", State: api.BackupPending, Problem: "no task has been ready"},
 		{Subject: "shop/b", State: api.BackupOK, Problem: "its stack is stopped"},
@@ -19,7 +19,7 @@ func TestDoctorReportsBackups(t *testing.T) {
 		{Subject: "shop/e", State: api.BackupRefuted, Problem: "bad", Advice: "z"},
 	}
 	var got [][3]string
-	for _, f := range p.examine() {
+	for _, f := range p.Examine() {
 		got = append(got, [3]string{f.About, f.Problem, f.Advice})
 	}
 	require.Equal(t, [][3]string{

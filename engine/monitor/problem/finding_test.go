@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"testing"
@@ -13,74 +13,74 @@ func TestFindingsHaveRemediesAndLinks(t *testing.T) {
 	shop, web := Subject{KindStack, "shop", "shop"}, Subject{KindService, "shop/web", "shop"}
 	data, backup := Subject{KindVolume, "shop/data", "shop"}, Subject{KindBackup, "shop/data", "shop"}
 	a := Subject{KindNode, "a", ""}
-	late := func(id, advice string) func(*clusterStatus) {
-		return func(p *clusterStatus) {
-			p.backups = []*api.BackupStatus{{Subject: id, State: api.BackupLate, Advice: advice}}
+	late := func(id, advice string) func(*Evidence) {
+		return func(p *Evidence) {
+			p.Backups = []*api.BackupStatus{{Subject: id, State: api.BackupLate, Advice: advice}}
 		}
 	}
 	for name, c := range map[string]struct {
-		spoil   func(*clusterStatus)
+		spoil   func(*Evidence)
 		subject Subject
 		remedy  Remedy
 		see     Subject
 	}{
-		"no leader": {spoil: func(p *clusterStatus) { p.info.Leader = "" }, subject: Subject{Kind: KindCluster}},
-		"engine":    {spoil: func(p *clusterStatus) { p.info.Engines[0].Damage = "torn" }, subject: a},
-		"unfit":     {spoil: func(p *clusterStatus) { p.unfit["a"] = "full" }, subject: a, see: a},
+		"no leader": {spoil: func(p *Evidence) { p.Info.Leader = "" }, subject: Subject{Kind: KindCluster}},
+		"engine":    {spoil: func(p *Evidence) { p.Info.Engines[0].Damage = "torn" }, subject: a},
+		"unfit":     {spoil: func(p *Evidence) { p.Unfit["a"] = "full" }, subject: a, see: a},
 		"drain": {
-			spoil: func(p *clusterStatus) {
-				p.nodes[0].Availability = api.NodeDrain
-				p.undrained = []*api.Task{{SlotId: "shop/db.1", NodeId: "a"}}
+			spoil: func(p *Evidence) {
+				p.Nodes[0].Availability = api.NodeDrain
+				p.Undrained = []*api.Task{{SlotId: "shop/db.1", NodeId: "a"}}
 			},
 			subject: a, remedy: RemedyActivateNode,
 		},
 		"first release": {
-			spoil: func(p *clusterStatus) { failRelease(p, &api.ReleaseStep{}) }, subject: shop, see: shop,
+			spoil: func(p *Evidence) { failRelease(p, &api.ReleaseStep{}) }, subject: shop, see: shop,
 		},
 		"later release": {
-			spoil: func(p *clusterStatus) {
+			spoil: func(p *Evidence) {
 				failRelease(p, &api.ReleaseStep{})
-				p.hasSucceeded = map[string]bool{"shop": true}
+				p.HasSucceeded = map[string]bool{"shop": true}
 			},
 			subject: shop, remedy: RemedyRollBackStack, see: shop,
 		},
 		"outage": {
-			spoil:   func(p *clusterStatus) { p.stacks[0].Services[0] = &api.ServiceStatus{Name: "web", Want: 1} },
+			spoil:   func(p *Evidence) { p.Stacks[0].Services[0] = &api.ServiceStatus{Name: "web", Want: 1} },
 			subject: web, see: web,
 		},
 		"one node": {
-			spoil:   func(p *clusterStatus) { p.stacks[0].Services[0].OnlyNode = "a" },
+			spoil:   func(p *Evidence) { p.Stacks[0].Services[0].OnlyNode = "a" },
 			subject: web, remedy: RemedyRebalance,
 		},
 		"route": {
-			spoil:   func(p *clusterStatus) { p.routes[0].Certificate.State = api.CertificateFailing },
+			spoil:   func(p *Evidence) { p.Routes[0].Certificate.State = api.CertificateFailing },
 			subject: Subject{KindRoute, "shop.test", ""}, remedy: RemedyRetryRoute,
 		},
 		"webhook": {
-			spoil:   func(p *clusterStatus) { p.webhooks[0].Error = "404" },
+			spoil:   func(p *Evidence) { p.Webhooks[0].Error = "404" },
 			subject: Subject{KindWebhook, "ops", ""}, remedy: RemedyTestWebhook,
 		},
 		"image": {
-			spoil: func(p *clusterStatus) {
+			spoil: func(p *Evidence) {
 				image := &api.Image{Stack: "shop", Id: "sha256:1a"}
-				p.images = []*api.ListedImage{{Image: image, Releases: []uint64{0}}}
+				p.Images = []*api.ListedImage{{Image: image, Releases: []uint64{0}}}
 			},
 			subject: Subject{KindImage, "sha256:1a", "shop"},
 		},
 		"lost volume": {
-			spoil: func(p *clusterStatus) {
-				p.volumes[0].Problem, p.volumes[0].Advice = "gone", "`orch volume recover shop/data` brings it back"
+			spoil: func(p *Evidence) {
+				p.Volumes[0].Problem, p.Volumes[0].Advice = "gone", "`orch volume recover shop/data` brings it back"
 			},
 			subject: data, remedy: RemedyRecoverVolume,
 		},
 		"waiting move": {
-			spoil: func(p *clusterStatus) {
-				p.volumes[0].Row.Operation = &api.VolumeOperation{Id: "x", Kind: api.OperationMove, Wait: &api.Wait{}}
+			spoil: func(p *Evidence) {
+				p.Volumes[0].Row.Operation = &api.VolumeOperation{Id: "x", Kind: api.OperationMove, Wait: &api.Wait{}}
 			},
 			subject: data, remedy: RemedyCancelOperation,
 		},
 		"failed move": {
-			spoil:   func(p *clusterStatus) { p.volumes[0].Row.Operation.EndedAt = timestamppb.New(p.now) },
+			spoil:   func(p *Evidence) { p.Volumes[0].Row.Operation.EndedAt = timestamppb.New(p.Now) },
 			subject: data,
 		},
 		"refuted backup": {
@@ -101,7 +101,7 @@ func TestFindingsHaveRemediesAndLinks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := healthy()
 			c.spoil(p)
-			all := p.examine()
+			all := p.Examine()
 			require.Len(t, all, 1)
 			require.Equal(t, c.subject, all[0].Subject)
 			require.Equal(t, c.remedy, all[0].Remedy)

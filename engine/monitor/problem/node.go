@@ -1,12 +1,13 @@
-package doctor
+package problem
 
 import (
 	"fmt"
 	"time"
 
-	"orch/cmd/internal/cli"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // certificateLeft is how long before its end a node's certificate should have been renewed.
@@ -17,41 +18,44 @@ const restartAdvice = "check its host (with systemd: `systemctl status orch`), "
 	"or start orch there with `orch bootstrap HOSTS`"
 
 // NodeDown returns the finding about a node that is down, without its consequences.
-func NodeDown(n *api.Node) Finding {
-	problem := "it has been down for " + cli.Ago(n.StatusSince) + ": " + n.StatusReason
+func NodeDown(n *api.Node, now time.Time) Finding {
+	problem := fmt.Sprintf("it has been down for %s: %s",
+		span.Coarse(now.Sub(n.StatusSince.AsTime())), phrase.Worded(n).StatusReason)
 	advice := restartAdvice + "; if it is gone for good, recover any volumes and run `orch node rm " + n.Name + "`"
 	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).criticalIf(true)
 }
 
-func (p *clusterStatus) node(n *api.Node, add func(Finding)) {
+func (p *Evidence) node(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	if n.Status == api.NodeDown {
-		add(p.withReplicaAdvice(NodeDown(n), n))
+		add(p.withReplicaAdvice(NodeDown(n, p.Now), n))
 		return // what it said about itself is old
 	}
-	examineAddress(n, add)
-	if why := p.unfit[n.Id]; why != "" {
+	if why := LostNodeAddress(n); why != "" {
+		add(node.finding(CodeAddressLost, why, AdvertiseHint))
+	}
+	if why := p.Unfit[n.Id]; why != "" {
 		add(node.finding(CodeEngineUnfit, why, "run `orch node inspect "+n.Name+"`").withLink(node))
 	}
 	f := n.Facts
 	for _, r := range f.GetRuntimes() {
-		if r.Name == api.RuntimeDocker && r.Error != "" && p.needsDocker() { // a host may do without
+		if r.Name == api.RuntimeDocker && r.Error != "" && p.NeedsDocker() { // a host may do without
 			add(node.finding(CodeRuntimeUnusable, "Docker can't be used: "+r.Error,
 				"on its host, run `systemctl status docker`"))
 		}
 		for _, folder := range r.FullFolders {
-			if p.needsDocker() {
+			if p.NeedsDocker() {
 				add(node.finding(CodeDiskFull, "the disk of "+folder+" is nearly full, so tasks may fail to start",
 					"run `orch image prune`; if that isn't enough, enlarge the disk or delete other data "+
 						"(on its host, `docker system df` shows what Docker uses)"))
 			}
 		}
 	}
-	if why := spec.Isolated(n); why != "" && p.needsDocker() {
+	if why := spec.Isolated(n); why != "" && p.NeedsDocker() {
 		add(node.finding(CodeRuntimeUnusable, "it can't connect to containers: "+why,
 			`use health.cmd() and ports with mode = "host", or Docker Engine running as root`))
 	}
-	if spec.HasPodman(n) && p.needsDocker() {
+	if spec.HasPodman(n) && p.NeedsDocker() {
 		add(node.finding(CodeRuntimeUnusable, "Podman is not supported: "+spec.PodmanLimits, "install Docker Engine"))
 	}
 	for _, port := range f.GetPlane().GetClosed() {
@@ -59,15 +63,16 @@ func (p *clusterStatus) node(n *api.Node, add func(Finding)) {
 			fmt.Sprintf("orch can't listen on the published port %d: %s", port.Port, port.Why),
 			"stop the other program there, or publish another port"))
 	}
-	if until := f.GetCertificateUntil(); until != nil && until.AsTime().Before(p.now.Add(certificateLeft)) {
+	if until := f.GetCertificateUntil(); until != nil && until.AsTime().Before(p.Now.Add(certificateLeft)) {
 		end := until.AsTime().Local().Format(time.DateTime)
 		add(node.finding(CodeCertificateNotRenewed, "its certificate expires at "+end+" and wasn't renewed",
 			"on its host, run `journalctl -u orch`"))
 	}
 }
 
-func (p *clusterStatus) needsDocker() bool {
-	for _, s := range p.stacks {
+// NeedsDocker reports whether any service runs in containers.
+func (p *Evidence) NeedsDocker() bool {
+	for _, s := range p.Stacks {
 		for _, svc := range s.Services {
 			if svc.Runtime == api.RuntimeDocker {
 				return true

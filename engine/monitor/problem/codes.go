@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 // Code identifies the check that has made a finding.
 type Code int

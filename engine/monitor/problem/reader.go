@@ -1,4 +1,4 @@
-package doctor
+package problem
 
 import (
 	"regexp"
@@ -22,8 +22,8 @@ var (
 	namedStack = regexp.MustCompile(`^orch (?:stack \w+ (\w[\w-]*) |\w+ \w+ (\w[\w-]*)/)`)
 )
 
-// isAdmin reports whether a reader is an admin. Without a quorum, its role may be unknown, and it counts as one.
-func isAdmin(reader *api.InfoResponse) bool {
+// IsAdmin reports whether a reader is an admin. Without a quorum, its role may be unknown, and it counts as one.
+func IsAdmin(reader *api.InfoResponse) bool {
 	return reader.GetRole() == api.RoleAdmin || reader.GetRole() == ""
 }
 
@@ -31,7 +31,7 @@ func isAdmin(reader *api.InfoResponse) bool {
 // of a Report already say so.
 func (f Finding) For(reader *api.InfoResponse) Finding {
 	switch {
-	case isAdmin(reader):
+	case IsAdmin(reader):
 		return f
 	case f.Subject.Kind == KindCluster || f.Subject.Kind == KindNode:
 		f.Advice = "pass this on to an admin: " + f.Advice
@@ -40,11 +40,12 @@ func (f Finding) For(reader *api.InfoResponse) Finding {
 			return quoted + whomToAsk(reader, strings.Trim(quoted, "`")+" ", f.Subject.Stack)
 		})
 	}
-	f.Consequences = allFor(reader, f.Consequences)
+	f.Consequences = AllFor(reader, f.Consequences)
 	return f
 }
 
-func allFor(reader *api.InfoResponse, all []Finding) []Finding {
+// AllFor returns findings as For does.
+func AllFor(reader *api.InfoResponse, all []Finding) []Finding {
 	all = slices.Clone(all)
 	for i, f := range all {
 		all[i] = f.For(reader)

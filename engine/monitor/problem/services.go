@@ -1,52 +1,20 @@
-package doctor
+package problem
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
-	"connectrpc.com/connect"
-	"golang.org/x/sync/errgroup"
-
-	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
 
-// fetchTasks gets the tasks of the services that have an outage. It ignores errors: without its tasks, a service's
-// finding is neither folded nor transient.
-func (p *clusterStatus) fetchTasks(ctx context.Context, client clients.Cluster) error {
-	var mu sync.Mutex
-	var calls errgroup.Group
-	calls.SetLimit(8)
-	p.tasks = map[string][]*api.Task{}
-	for _, s := range p.stacks {
-		for _, svc := range s.Services {
-			if status.Outage(s, svc, p.now) == "" {
-				continue
-			}
-			calls.Go(func() error {
-				id := spec.ServiceID(s.Stack, svc.Name)
-				if r, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Service: id})); err == nil {
-					mu.Lock()
-					defer mu.Unlock()
-					p.tasks[id] = slices.DeleteFunc(r.Msg.Tasks, func(t *api.Task) bool { return !state.Wanted(t) })
-				}
-				return nil
-			})
-		}
-	}
-	return calls.Wait()
-}
-
 // examineService adds what is wrong with a service now. hasFailed tells whether the stack's release has a finding.
-func (p *clusterStatus) examineService(s *api.StackStatus, svc *api.ServiceStatus, hasFailed bool, add func(Finding)) {
+func (p *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, hasFailed bool, add func(Finding)) {
 	id := spec.ServiceID(s.Stack, svc.Name)
 	service := subject(KindService, id)
 	isFailing := svc.State == api.ServiceFailing || svc.State == api.ServiceFailed
@@ -55,10 +23,10 @@ func (p *clusterStatus) examineService(s *api.StackStatus, svc *api.ServiceStatu
 	if next.GetProblem() != "" {
 		add(service.finding(CodeServiceUnready, next.Problem, next.Advice).criticalIf(svc.Mode != api.ModeJob).
 			causedBy(p.downNode(func(n *api.Node) bool { return n.Name == next.Node })))
-	} else if outage := status.Outage(s, svc, p.now); outage != "" && !isRepeated {
+	} else if outage := status.Outage(s, svc, p.Now); outage != "" && !isRepeated {
 		f := service.finding(CodeServiceUnready, outage, "run `orch explain "+id+"`").withLink(service).
 			criticalIf(isFailing || svc.Want > 0 && svc.Ready == 0)
-		tasks, isKnown := p.tasks[id]
+		tasks, isKnown := p.Tasks[id]
 		if svc.Failed && svc.Ready > 0 && svc.Mode != api.ModeJob {
 			f.Code = CodeServiceFailing
 		} else if isKnown && s.Outcome == "" && isOnlyStarting(svc, tasks) {
@@ -117,7 +85,7 @@ func isOnlyStarting(svc *api.ServiceStatus, tasks []*api.Task) bool {
 
 // outageCause returns a node that is down, if all tasks that a service lacks are on such nodes and none has a fault of
 // its own. The service's reason doesn't tell, because it only describes the first task that isn't ready.
-func (p *clusterStatus) outageCause(svc *api.ServiceStatus, tasks []*api.Task) (cause Subject) {
+func (p *Evidence) outageCause(svc *api.ServiceStatus, tasks []*api.Task) (cause Subject) {
 	explained := map[string]bool{} // the slots that serve, or have a task on a node that is down
 	for _, t := range tasks {
 		switch {

@@ -1,0 +1,194 @@
+// Package examiner gathers the evidence that package problem examines.
+package examiner
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/control/status"
+	"orch/engine/monitor/problem"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+	"orch/engine/volume/drain"
+)
+
+type (
+	request[T any]  = *connect.Request[T]
+	response[T any] = *connect.Response[T]
+)
+
+// Cluster is the part of the API that an examination needs, from a client or from the leader's own server. Viewers may
+// call all of it.
+type Cluster interface {
+	Info(context.Context, request[api.InfoRequest]) (response[api.InfoResponse], error)
+	ListNodes(context.Context, request[api.ListNodesRequest]) (response[api.ListNodesResponse], error)
+	ListStacks(context.Context, request[api.ListStacksRequest]) (response[api.ListStacksResponse], error)
+	ListReleases(context.Context, request[api.ListReleasesRequest]) (response[api.ListReleasesResponse], error)
+	ListTasks(context.Context, request[api.ListTasksRequest]) (response[api.ListTasksResponse], error)
+	ListRoutes(context.Context, request[api.ListRoutesRequest]) (response[api.ListRoutesResponse], error)
+	ListWebhooks(context.Context, request[api.ListWebhooksRequest]) (response[api.ListWebhooksResponse], error)
+	ListBackups(context.Context, request[api.ListBackupsRequest]) (response[api.ListBackupsResponse], error)
+	ListVolumes(context.Context, request[api.ListVolumesRequest]) (response[api.ListVolumesResponse], error)
+	ListImages(context.Context, request[api.ListImagesRequest]) (response[api.ListImagesResponse], error)
+	CheckNetworks(context.Context, request[api.CheckNetworksRequest]) (response[api.CheckNetworksResponse], error)
+}
+
+// call returns the worded response of a method. An engine that is too old for the method has nothing to report.
+func call[Q, A any, P interface {
+	*A
+	proto.Message
+}](ctx context.Context, method func(context.Context, request[Q]) (response[A], error), q *Q) (P, error) {
+	r, err := method(ctx, connect.NewRequest(q))
+	switch {
+	case connect.CodeOf(err) == connect.CodeUnimplemented:
+		return new(A), nil
+	case err != nil:
+		return new(A), err
+	}
+	return phrase.Worded(P(r.Msg)), nil
+}
+
+// Gather returns the evidence that the engines have. Images and Networks return what only nodes know.
+func Gather(ctx context.Context, c Cluster) (*problem.Evidence, error) {
+	p := &problem.Evidence{Now: time.Now()}
+	var err error
+	if p.Info, err = call(ctx, c.Info, &api.InfoRequest{}); err != nil {
+		return nil, err
+	}
+	var calls errgroup.Group // each call waits for a leader before it settles for what its engine knows
+	calls.Go(func() error {
+		r, err := call(ctx, c.ListNodes, &api.ListNodesRequest{})
+		p.Nodes, p.Unfit = r.Nodes, r.Unfit
+		return err
+	})
+	calls.Go(func() error { return gatherStacks(ctx, c, p) })
+	calls.Go(func() error {
+		r, err := call(ctx, c.ListBackups, &api.ListBackupsRequest{})
+		p.Backups = r.Statuses
+		return err
+	})
+	calls.Go(func() error {
+		r, err := call(ctx, c.ListRoutes, &api.ListRoutesRequest{})
+		p.Routes = r.Routes
+		return err
+	})
+	calls.Go(func() error {
+		r, err := call(ctx, c.ListWebhooks, &api.ListWebhooksRequest{})
+		p.Webhooks = r.Webhooks
+		return err
+	})
+	if err := calls.Wait(); err != nil || !p.IsLed() {
+		return p, err
+	}
+	gatherTasks(ctx, c, p)
+	return p, gatherVolumes(ctx, c, p)
+}
+
+// gatherStacks gets the stacks, and the newest release of those in which that has failed.
+func gatherStacks(ctx context.Context, c Cluster, p *problem.Evidence) error {
+	stacks, err := call(ctx, c.ListStacks, &api.ListStacksRequest{})
+	p.Stacks, p.FailedReleases, p.HasSucceeded = stacks.Stacks, map[string]*api.Release{}, map[string]bool{}
+	for _, s := range p.Stacks {
+		if s.Outcome != api.OutcomeFailed {
+			continue
+		}
+		r, err := call(ctx, c.ListReleases, &api.ListReleasesRequest{Stack: s.Stack})
+		if err != nil && connect.CodeOf(err) != connect.CodeNotFound { // it may have been removed meanwhile
+			return err
+		}
+		if len(r.Releases) > 0 {
+			p.FailedReleases[s.Stack] = r.Releases[0]
+			p.HasSucceeded[s.Stack] = slices.ContainsFunc(r.Releases, func(r *api.Release) bool {
+				return r.Outcome == api.OutcomeSucceeded
+			})
+		}
+	}
+	return err
+}
+
+// gatherTasks gets the tasks of the services that have an outage. It ignores errors: without its tasks, a service's
+// finding is neither folded nor transient.
+func gatherTasks(ctx context.Context, c Cluster, p *problem.Evidence) {
+	var mu sync.Mutex
+	var calls errgroup.Group
+	calls.SetLimit(8)
+	p.Tasks = map[string][]*api.Task{}
+	for _, s := range p.Stacks {
+		for _, svc := range s.Services {
+			if status.Outage(s, svc, p.Now) == "" {
+				continue
+			}
+			calls.Go(func() error {
+				id := spec.ServiceID(s.Stack, svc.Name)
+				if r, err := call(ctx, c.ListTasks, &api.ListTasksRequest{Service: id}); err == nil {
+					mu.Lock()
+					defer mu.Unlock()
+					p.Tasks[id] = slices.DeleteFunc(r.Tasks, func(t *api.Task) bool { return !state.Wanted(t) })
+				}
+				return nil
+			})
+		}
+	}
+	_ = calls.Wait() // none fails
+}
+
+// gatherVolumes gets the volumes, and the tasks of the drained nodes that have some.
+func gatherVolumes(ctx context.Context, c Cluster, p *problem.Evidence) error {
+	if !p.Info.Cluster.GetVolumesRecorded() {
+		return nil
+	}
+	r, err := call(ctx, c.ListVolumes, &api.ListVolumesRequest{})
+	if err != nil {
+		return err
+	}
+	p.Volumes = slices.DeleteFunc(r.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
+	trash, err := call(ctx, c.ListVolumes, &api.ListVolumesRequest{Trash: true})
+	if err != nil {
+		return err
+	}
+	p.Orphans = slices.DeleteFunc(trash.Volumes, func(v *api.VolumeStatus) bool { return v.Problem == "" })
+	for _, n := range p.Nodes {
+		isTied := func(v *api.VolumeStatus) bool { return drain.IsTiedTo(v.Row, n) }
+		if n.Availability != api.NodeDrain || !slices.ContainsFunc(p.Volumes, isTied) {
+			continue
+		}
+		tasks, err := call(ctx, c.ListTasks, &api.ListTasksRequest{Node: n.Id})
+		if err != nil {
+			return err
+		}
+		p.Undrained = append(p.Undrained, tasks.Tasks...)
+	}
+	return nil
+}
+
+// Images returns the stored images, with the engines and nodes that have them.
+func Images(ctx context.Context, c Cluster) ([]*api.ListedImage, error) {
+	r, err := call(ctx, c.ListImages, &api.ListImagesRequest{})
+	return r.Images, err
+}
+
+// Networks returns the findings of `orch network check` that aren't ok, from some nodes or, without any, from all.
+func Networks(ctx context.Context, c Cluster, from []string) ([]*api.Finding, error) {
+	if len(from) == 0 {
+		from = []string{""}
+	}
+	found := make([][]*api.Finding, len(from))
+	var work errgroup.Group
+	for i, node := range from {
+		work.Go(func() error {
+			r, err := call(ctx, c.CheckNetworks, &api.CheckNetworksRequest{From: node})
+			found[i] = slices.DeleteFunc(r.Findings, (*api.Finding).GetOk)
+			return err
+		})
+	}
+	err := work.Wait()
+	return slices.Concat(found...), err
+}

@@ -1,0 +1,37 @@
+// Package problem finds the problems of a cluster, each with the next step, for `orch doctor`, the web UI and the
+// leader. It alone words findings, judges their severity and folds consequences into their cause; callers only lay them
+// out. It is pure, and only needs what the API returns, so a client can examine a cluster of an older version.
+package problem
+
+import (
+	"time"
+
+	"orch/engine/api"
+)
+
+// Evidence is what is known about a cluster at one time. Its phrases are worded.
+type Evidence struct {
+	Now      time.Time
+	Info     *api.InfoResponse
+	Nodes    []*api.Node
+	Unfit    map[string]string // why an engine can't do its work, by node
+	Stacks   []*api.StackStatus
+	Routes   []*api.RouteStatus
+	Webhooks []*api.Webhook
+	Network  []*api.Finding      // the checks that have failed
+	Volumes  []*api.VolumeStatus // with their rows
+	Backups  []*api.BackupStatus
+	Images   []*api.ListedImage
+	// FailedReleases has the newest release of the stacks in which that has failed.
+	FailedReleases map[string]*api.Release
+	// HasSucceeded tells which of those stacks have an earlier release that succeeded.
+	HasSucceeded map[string]bool
+	// Tasks has the wanted tasks of the services that have an outage, by service id.
+	Tasks map[string][]*api.Task
+	// Undrained has the tasks of the drained nodes that have volumes.
+	Undrained []*api.Task
+	// Orphans has the copies that nodes have come back with after their volumes were recovered.
+	Orphans []*api.VolumeStatus
+	// NetworkError is why the nodes could not be asked to check their networks.
+	NetworkError error
+}

@@ -1,0 +1,59 @@
+package problem
+
+import (
+	"fmt"
+
+	"orch/engine/api"
+)
+
+// networks adds one problem for each node and kind of check that failed there.
+func (p *Evidence) networks(add func(Finding)) {
+	if p.NetworkError != nil {
+		add(subject(KindCluster, "").finding(CodeNetworkUnchecked,
+			"its networks could not be checked: "+p.NetworkError.Error(), "run `orch network check`"))
+	}
+	nodes := map[string]*api.Node{}
+	for _, n := range p.Nodes {
+		nodes[n.Name] = n
+	}
+	type kind struct{ node, what string }
+	var first []*api.Finding
+	count := map[kind]int{}
+	for _, f := range p.Network {
+		if !isNetworkProblem(f, nodes) {
+			continue
+		}
+		k := kind{f.Node, f.What}
+		if count[k]++; count[k] == 1 {
+			first = append(first, f)
+		}
+	}
+	for _, f := range first {
+		check := f.What
+		if f.Peer != "" {
+			check += " to " + f.Peer
+		}
+		if more := count[kind{f.Node, f.What}] - 1; more > 0 {
+			check += fmt.Sprintf(", and %d more", more)
+		}
+		problem := fmt.Sprintf("a network check failed (%s): %s", check, f.Text)
+		add(subject(KindNode, f.Node).finding(CodeNetworkFailing, problem,
+			"run `orch network check --from "+f.Node+"`"))
+	}
+}
+
+// isNetworkProblem reports whether a failed check is an outage that the doctor doesn't report in another way.
+func isNetworkProblem(f *api.Finding, nodes map[string]*api.Node) bool {
+	n := nodes[f.Node]
+	switch {
+	case n.GetStatus() != api.NodeUp, f.Peer != "" && nodes[f.Peer].GetStatus() != api.NodeUp:
+		return false
+	case f.What == api.CheckClock: // no traffic depends on it
+		return false
+	case f.What == api.CheckPorts:
+		return len(n.Facts.GetPlane().GetClosed()) == 0
+	case f.What == api.CheckNetworks: // a host may do without them, and then gets no task that needs them
+		return n.Facts.GetPlane().GetError() == ""
+	}
+	return true
+}
