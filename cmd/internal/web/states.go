@@ -17,7 +17,8 @@ var (
 	awaitsOperator = badge{"waiting", warn}
 )
 
-// stackBadge returns the state of a stack, or of its worst service if that is worse and needs a person.
+// stackBadge returns the state of a stack, or of its worst service if that is worse and needs a person. A job only
+// counts while the release waits for it, which is never the case for a scheduled one.
 func (s *clusterState) stackBadge(st *api.StackStatus) badge {
 	text, _ := render.StackState(st)
 	if st.Outcome == api.OutcomePaused || st.Outcome == api.OutcomeNeedsOperator {
@@ -31,6 +32,9 @@ func (s *clusterState) stackBadge(st *api.StackStatus) badge {
 	}
 	worst := badgeOf(text)
 	for _, svc := range st.Services {
+		if svc.Mode == api.ModeJob && svc.Converged {
+			continue
+		}
 		if b := s.serviceBadge(st.Stack, svc); urgency(b.Tone) < min(urgency(worst.Tone), urgency(busy)) {
 			worst = b
 		}

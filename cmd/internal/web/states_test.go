@@ -59,3 +59,17 @@ func TestStatesDuringACanary(t *testing.T) {
 func TestARollbackIsAWarning(t *testing.T) {
 	require.Equal(t, warn, toneOf(api.OutcomeRolledBack))
 }
+
+func TestStackDoesNotTakeTheStateOfACronJob(t *testing.T) {
+	web := &api.ServiceStatus{Name: "web", State: api.ServiceRunning, Converged: true, Want: 1, Ready: 1}
+	job := &api.ServiceStatus{Name: "report", Mode: api.ModeJob, Converged: true, Warning: "alert late: run 2"}
+	st := &api.StackStatus{Stack: "shop", Converged: true, Services: []*api.ServiceStatus{job, web}}
+	cs := &clusterState{}
+	for state, own := range map[string]tone{api.ServiceCompleted: warn, api.ServiceFailed: bad} {
+		job.State = state
+		require.Equal(t, badge{"running", good}, cs.stackBadge(st), state)
+		require.Equal(t, badge{state, own}, cs.stackCard(st).Services[0].State)
+	}
+	st.Converged, job.Converged = false, false
+	require.Equal(t, badge{"failed", bad}, cs.stackBadge(st), "the release waits for this job")
+}
