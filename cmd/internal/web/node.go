@@ -97,7 +97,7 @@ func (s *clusterState) nodeFacts(n *api.Node) []fact {
 	}
 }
 
-// nodeProblem says why a node is down or unfit. It returns nil if it is neither.
+// nodeProblem says why a node is down, unfit or without Docker. It returns nil if it is none of these.
 func (s *clusterState) nodeProblem(n *api.Node) *tree.Element {
 	if n.Status == api.NodeDown {
 		return s.withFinding(notice{}, problem.NodeDown(n, time.Now()).For(s.info)).element("problem")
@@ -105,6 +105,9 @@ func (s *clusterState) nodeProblem(n *api.Node) *tree.Element {
 	if why := s.nodes.Unfit[n.Id]; why != "" {
 		title := link{Text: "Its engine can't do its work"}
 		return notice{Tone: bad, Title: title, Text: []string{why}}.element("problem")
+	}
+	if why := s.dockerError(n); why != "" {
+		return notice{Tone: warn, Title: link{Text: "Docker can't be used"}, Text: []string{why}}.element("problem")
 	}
 	return nil
 }

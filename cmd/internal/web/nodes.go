@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/volume/drain"
 )
 
@@ -29,7 +31,7 @@ func (s *session) nodes(q url.Values) content {
 		shown, more := firstOf(all, shownNodeRows, q.Has("all"), "/nodes?all")
 		var rows []row
 		for _, n := range shown {
-			why := cs.nodes.Unfit[n.Id]
+			why := cmp.Or(cs.nodes.Unfit[n.Id], cs.dockerError(n))
 			if n.Status != api.NodeUp {
 				why = n.StatusReason
 			}
@@ -67,6 +69,8 @@ func (s *clusterState) nodeState(n *api.Node) badge {
 		return badge{"unfit", bad}
 	case n.Availability == api.NodePause:
 		return badge{"paused", warn}
+	case n.Availability != api.NodeDrain && s.dockerError(n) != "":
+		return badge{"Docker unavailable", warn}
 	case n.Availability != api.NodeDrain:
 		return badgeOf(n.Status)
 	}
@@ -79,6 +83,17 @@ func (s *clusterState) nodeState(n *api.Node) badge {
 		return badge{"draining", busy}
 	}
 	return badge{"drained", idle}
+}
+
+// dockerError returns why a node can't use Docker. Like the doctor, it ignores that while no service needs Docker.
+func (s *clusterState) dockerError(n *api.Node) string {
+	why := spec.RuntimeError(n, api.RuntimeDocker)
+	usesDocker := func(svc *api.ServiceStatus) bool { return svc.Runtime == api.RuntimeDocker }
+	needsDocker := func(st *api.StackStatus) bool { return slices.ContainsFunc(st.Services, usesDocker) }
+	if why == "" || !slices.ContainsFunc(s.stacks, needsDocker) {
+		return ""
+	}
+	return why
 }
 
 func (s *clusterState) nodeRole(n *api.Node) string {

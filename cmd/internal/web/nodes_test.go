@@ -96,3 +96,26 @@ func TestDrainSaysWhatCannotMove(t *testing.T) {
 	cs.service("shop/web").Mode = api.ModeGlobal
 	require.Contains(t, effects(&listedVolumes{}), "2 tasks will stop")
 }
+
+func TestNodeWithoutAWorkingDockerIsNotGreen(t *testing.T) {
+	c := newAdminCluster()
+	_, cs := overviewState(t, c)
+	p, n := stackPage{T: t, cs: cs}, cs.nodeNamed("n1")
+	cs.nodes.Nodes = []*api.Node{n}
+	n.Facts = &api.NodeFacts{Runtimes: []*api.RuntimeFacts{{Name: api.RuntimeDocker, Error: "no answer " + evil}}}
+	pages := func() []string {
+		return []string{cs.nodeCards(nil).Render(), p.openWith(c, "/nodes")(), p.openWith(c, "/node/n1")()}
+	}
+	for _, page := range pages() {
+		p.has(page, `good">up`, "!no answer") // nothing needs Docker
+	}
+	before := cs.states()
+	cs.service("shop/web").Runtime = api.RuntimeDocker
+	for i, page := range pages() {
+		p.has(page, `warn">Docker unavailable`, `!good">up`)
+		require.Equal(t, i > 0, strings.Contains(page, "no answer"))
+	}
+	require.NotEqual(t, before, cs.states(), "the overview must ask the doctor again")
+	n.Status = api.NodeDown
+	require.Equal(t, badge{"down", bad}, cs.nodeState(n))
+}

@@ -51,7 +51,7 @@ func (s *clusterState) states() string {
 	var out strings.Builder
 	fmt.Fprintln(&out, s.info.Leader)
 	for _, n := range s.nodes.Nodes {
-		fmt.Fprintln(&out, n.Status, n.Availability, s.nodes.Unfit[n.Id])
+		fmt.Fprintln(&out, n.Status, n.Availability, s.nodes.Unfit[n.Id], s.dockerError(n))
 	}
 	for _, st := range s.stacks {
 		fmt.Fprintln(&out, st.Release, st.Outcome)
