@@ -100,7 +100,7 @@ func (s *clusterState) nodeFacts(n *api.Node) []fact {
 // nodeProblem says why a node is down, unfit or without Docker. It returns nil if it is none of these.
 func (s *clusterState) nodeProblem(n *api.Node) *tree.Element {
 	if n.Status == api.NodeDown {
-		return s.withFinding(notice{}, problem.NodeDown(n, time.Now()).For(s.info)).element("problem")
+		return s.withFindings(notice{}, problem.NodeDown(n, time.Now()).For(s.info)).element("problem")
 	}
 	if why := s.nodes.Unfit[n.Id]; why != "" {
 		title := link{Text: "Its engine can't do its work"}

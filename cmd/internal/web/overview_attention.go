@@ -3,7 +3,10 @@ package web
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"orch/cmd/internal/clients"
@@ -11,6 +14,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/monitor/problem"
 	"orch/engine/spec"
+	"orch/internal/prose"
 )
 
 const (
@@ -100,8 +104,8 @@ func (s *clusterState) openRollouts() (all []*api.Rollout) {
 	return all
 }
 
-// problems returns a notice for each thing that has findings, the worst first. It adds a lost leader and the nodes that
-// are down if the doctor hasn't reported them yet, because these are the cases in which it is slow.
+// problems returns a notice for each thing or group of nodes that has findings, the worst first. It adds a lost leader
+// and the nodes that are down if the doctor hasn't reported them yet, because these are the cases in which it is slow.
 func (s *clusterState) problems(findings []problem.Finding) (all []notice) {
 	ensure := func(f problem.Finding) {
 		isSame := func(other problem.Finding) bool { return other.Code == f.Code && other.Subject == f.Subject }
@@ -117,37 +121,94 @@ func (s *clusterState) problems(findings []problem.Finding) (all []notice) {
 	if s.info.Leader == "" {
 		ensure(problem.NoLeader(s.info).For(s.info))
 	}
-	places := map[string]int{} // in all, by Finding.About
-	for _, f := range findings {
-		if _, ok := places[f.About]; !ok {
-			places[f.About], all = len(all), append(all, notice{})
+	places := map[string]int{} // in all, by what the findings are about
+	for _, same := range byCause(findings) {
+		key := about(same)
+		if _, ok := places[key]; !ok {
+			places[key], all = len(all), append(all, notice{})
 		}
-		all[places[f.About]] = s.withFinding(all[places[f.About]], f)
+		all[places[key]] = s.withFindings(all[places[key]], same...)
 	}
 	return urgentFirst(all, 0, func(n notice) tone { return n.Tone })
 }
 
-// withFinding adds a finding to a notice, which may be empty, with a button or else with advice.
-func (s *clusterState) withFinding(n notice, f problem.Finding) notice {
-	n.Title = link{capitalized(f.Title()), subjectAddress(f.Subject)}
-	n.Text = append(n.Text, capitalized(f.Problem))
-	if n.Tone = cmp.Or(n.Tone, warn); f.Severity == problem.Critical {
-		n.Tone = bad
+// byCause groups the findings of nodes that have the same problem; other findings stay alone. The details after the
+// colon may differ, such as the process that holds a port, and so may the time for which nodes have been down.
+func byCause(findings []problem.Finding) (all [][]problem.Finding) {
+	places := map[string]int{} // in all
+	for _, f := range findings {
+		cause, _, _ := strings.Cut(f.Problem, ": ")
+		if f.Code == problem.CodeNodeDown {
+			cause = ""
+		}
+		key := fmt.Sprintln(f.Subject.Kind, f.Code, cause)
+		if _, ok := places[key]; !ok || f.Subject.Kind != problem.KindNode {
+			places[key], all = len(all), append(all, nil)
+		}
+		all[places[key]] = append(all[places[key]], f)
 	}
-	if f.Summary != "" {
-		n.Buttons = append(n.Buttons, failedLogButton(s.stack(f.Subject.ID))...)
+	return all
+}
+
+// about names the subjects of a group of findings, as in "node n1" or "engines n1 and n2".
+func about(same []problem.Finding) string {
+	var names []string
+	for _, f := range same {
+		names = append(names, f.Subject.ID)
 	}
-	b := linkButton("Details", subjectAddress(f.See))[0]
-	if remedy := s.offer(remedyButton(f)); len(remedy) > 0 && remedy[0].Action != "" {
-		b = remedy[0]
+	if names = slices.Compact(names); len(names) == 1 {
+		return same[0].About
 	}
-	if b.Action == "" && b.Address == "" {
-		n.Text = append(n.Text, capitalized(f.Advice))
-	} else if !slices.ContainsFunc(n.Buttons, func(other offered) bool { return other.Label == b.Label }) {
-		n.Buttons = append(n.Buttons, b)
+	return strings.Fields(same[0].About)[0] + "s " + prose.List(names)
+}
+
+// nodeArgument matches the name of a node in the commands that the doctor advises.
+var nodeArgument = regexp.MustCompile("(orch node rm|--node) [^ `]+")
+
+// withFindings adds a group of findings to a notice, which may be empty, each with a button or else with advice. A
+// text appears once, and starts with the names of its nodes unless it applies to all of them.
+func (s *clusterState) withFindings(n notice, same ...problem.Finding) notice {
+	n.Title = link{capitalized(same[0].Title()), subjectAddress(same[0].Subject)}
+	isShared := about(same) != same[0].About
+	if isShared {
+		n.Title = link{capitalized(about(same)), nodesSection.Address}
 	}
-	for _, c := range f.Consequences {
-		n.Consequences = append(n.Consequences, s.withFinding(notice{}, c))
+	var problems, advice []string
+	var consequences []problem.Finding
+	nodes := map[string][]string{} // by text
+	for _, f := range same {
+		if n.Tone = cmp.Or(n.Tone, warn); f.Severity == problem.Critical {
+			n.Tone = bad
+		}
+		if f.Summary != "" {
+			n.Buttons = append(n.Buttons, failedLogButton(s.stack(f.Subject.ID))...)
+		}
+		b := linkButton("Details", subjectAddress(f.See))[0]
+		if remedy := s.offer(remedyButton(f)); len(remedy) > 0 && remedy[0].Action != "" {
+			b = remedy[0]
+		}
+		if isShared {
+			b.Label, f.Advice = b.Label+": "+f.Subject.ID, nodeArgument.ReplaceAllString(f.Advice, "$1 NODE")
+		}
+		if b.Action == "" && b.Address == "" {
+			advice, nodes[f.Advice] = append(advice, f.Advice), append(nodes[f.Advice], f.Subject.ID)
+		} else if !slices.ContainsFunc(n.Buttons, func(other offered) bool { return other.Label == b.Label }) {
+			n.Buttons = append(n.Buttons, b)
+		}
+		problems, nodes[f.Problem] = append(problems, f.Problem), append(nodes[f.Problem], f.Subject.ID)
+		consequences = append(consequences, f.Consequences...)
+	}
+	for _, text := range append(problems, advice...) {
+		if names := nodes[text]; isShared && names != nil && len(names) < len(same) {
+			n.Text = append(n.Text, prose.List(slices.Compact(names))+": "+text)
+		} else if names != nil {
+			n.Text = append(n.Text, capitalized(text))
+		}
+		delete(nodes, text)
+	}
+	slices.SortStableFunc(consequences, func(a, b problem.Finding) int { return cmp.Compare(b.Severity, a.Severity) })
+	for _, c := range byCause(consequences) {
+		n.Consequences = append(n.Consequences, s.withFindings(notice{}, c...))
 	}
 	return n
 }

@@ -124,7 +124,7 @@ func TestRemediesAreOfferedToThoseWhoMayApplyThem(t *testing.T) {
 			f.Subject.ID = "shop"
 		}
 		checkOffers(t, cs, want, func() string {
-			return cs.withFinding(notice{}, f).element("n").Render()
+			return cs.withFindings(notice{}, f).element("n").Render()
 		})
 	}
 }
