@@ -16,16 +16,16 @@ import (
 )
 
 // rollbackButton returns the button that deploys release r again. Its question shows the cluster's preview, or if
-// there is none, how r differs from the newest release. It returns none if the operator lacks a grant for r, or if
-// r is what runs.
+// there is none, how r differs from the newest release. It returns none if r has never worked, if it is what runs,
+// or if the operator lacks a grant for it.
 func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus, newest, r *api.Release) []button {
+	if r.Outcome != api.OutcomeSucceeded && r.Number != st.StableRelease {
+		return nil
+	}
 	origin := strings.TrimSuffix(r.Cause+" by "+r.By, " by ")
 	text := []string{fmt.Sprintf("Release %d (%s) is deployed again as a new release, with the parameters and "+
 		"replica counts that it had. If an operator had scaled a service to 0 in that release, and the service is "+
 		"running now, it keeps its current count.", r.Number, origin)}
-	if t := badgeOf(r.Outcome).Tone; t == bad || t == warn {
-		text = append(text, "This release did not succeed when it was deployed.")
-	}
 	if st.Stopped {
 		text = append(text, "The stack is stopped. Rolling back starts it.")
 	}

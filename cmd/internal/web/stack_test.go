@@ -166,6 +166,7 @@ func (p stackPage) has(page string, texts ...string) {
 func stackRelease(number uint64, image string, snapshot ...string) *api.Release {
 	return &api.Release{
 		Stack: "shop", Number: number, By: evil, Outcome: api.OutcomeSucceeded, CreatedAt: timestamppb.Now(),
+		Cause: "run",
 		Spec: &api.StackSpec{Name: "shop", Volumes: []*api.VolumeSpec{{Name: "data"}}, Services: []*api.ServiceSpec{{
 			Name: "web", Task: &api.TaskSpec{Image: image}, Update: &api.RolloutPolicy{Snapshot: snapshot},
 			DependsOn: []*api.Dependency{{Service: "db"}},
@@ -291,6 +292,19 @@ func TestPagesNameWhatServesAfterAFailure(t *testing.T) {
 		p.has(p.open("/stack/shop")(), "Roll back to release 1", "!Roll back to release 2")
 		st.Ahead = []string{"web"}
 		p.has(p.openWith(service, "/service/shop/web")(), "commit3", "!commit2")
+		p.has(p.open("/stack/shop")(), "Roll back to release 2")
+	}
+}
+
+func TestOnlyReleasesThatHaveWorkedAreOffered(t *testing.T) {
+	for _, outcome := range []string{
+		api.OutcomeFailed, api.OutcomeRolledBack, api.OutcomePaused, api.OutcomeSuperseded, "",
+	} {
+		p := newStackPage(t)
+		p.client.releases = []*api.Release{stackRelease(3, "s:3"), stackRelease(2, "s:2"), stackRelease(1, "s:1")}
+		p.client.releases[1].Outcome = outcome
+		p.has(p.open("/stack/shop")(), "Roll back to release 1", "!Roll back to release 2")
+		p.cs.stacks[0].StableRelease = 2 // a rollback with data is stable from its start
 		p.has(p.open("/stack/shop")(), "Roll back to release 2")
 	}
 }
