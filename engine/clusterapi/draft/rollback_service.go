@@ -17,10 +17,13 @@ func earlierService(v state.View, id string) (*api.Release, error) {
 	if svc == nil || svc.Removed {
 		return nil, &Missing{"service", id}
 	}
-	if target := unreached(v, svc); declared(target, svc.Name) != nil {
+	runs, target := current(v, v.Stack(svc.Stack)), unreached(v, svc)
+	if target != nil && target.Outcome != api.OutcomeSucceeded { // an operator has named one that has never worked
+		target = cmp.Or(v.Release(svc.Stack, v.Stack(svc.Stack).StableRelease), target)
+	}
+	if declared(target, svc.Name) != nil {
 		return target, nil
 	}
-	runs := current(v, v.Stack(svc.Stack))
 	is := serviceHash(runs, svc.Name)
 	newest := v.Release(svc.Stack, v.Stack(svc.Stack).Release)
 	has := &api.Release{Spec: &api.StackSpec{Services: []*api.ServiceSpec{svc.Spec}}}

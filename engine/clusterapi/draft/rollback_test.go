@@ -232,3 +232,17 @@ func TestRollbackDuringARotation(t *testing.T) {
 	require.Len(t, d.Warnings, 1)
 	require.Regexp(t, `orch rollout abort \w+/web`, d.Warnings[0])
 }
+
+// An operator may name a release that has never worked, but no rollback chooses one by itself.
+func TestServiceRollbackSkipsATargetThatHasNeverWorked(t *testing.T) {
+	h := newHistory(t)
+	h.run(1, "v1")
+	h.run(1, "bad")
+	h.run(1, "v3")
+	d, err := h.b.Rollback(t.Context(), "app", 2)
+	require.NoError(t, err)
+	h.commit(d, d.SetPace(h.b.View(), ""))
+	d, err = h.b.RollbackService(t.Context(), "app/web")
+	require.NoError(t, err)
+	require.EqualValues(t, 3, d.Release.Origins["web"])
+}
