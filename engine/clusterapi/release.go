@@ -13,6 +13,7 @@ import (
 	"orch/engine/clusterapi/draft"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
+	"orch/engine/state"
 )
 
 // Plan evaluates a bundle and returns what applying it would change.
@@ -96,7 +97,7 @@ func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[
 	if err != nil {
 		return nil, err
 	}
-	out.Release, out.Changed, out.Source = r.Release, true, d.Release.Source
+	out.Release, out.Changed, out.Source = r.Release, true, state.OwnSource(d.Release)
 	out.ExpiresAt = s.Store.View().Stack(out.Stack).GetExpiresAt()
 	return connect.NewResponse(out), nil
 }

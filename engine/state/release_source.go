@@ -4,9 +4,29 @@ import (
 	"cmp"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state/phrase"
 )
+
+// OwnSource returns the source to show next to a release. Only a deploy has a message of its own. Other releases store
+// an earlier one's with the code that they keep or restore, and it doesn't say why they were made.
+func OwnSource(r *api.Release) *api.Source {
+	if code := phrase.CauseOf(r).GetCode(); r.Source == nil || code == phrase.Run.Code || code == phrase.RunKeep.Code {
+		return r.Source
+	}
+	s := proto.CloneOf(r.Source)
+	s.Message = ""
+	for _, own := range s.Services {
+		own.Message = ""
+	}
+	if proto.Size(s) == 0 {
+		return nil
+	}
+	return s
+}
 
 // VersionSource returns the code of a version of a service, according to the releases before a number, or nil. Several
 // may declare that version, and the newest one that succeeded has the last word.

@@ -14,6 +14,7 @@ import (
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 )
 
 const (
@@ -46,9 +47,10 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, cs 
 	defer cancel()
 	var items []*tree.Element
 	for i, release := range r.Releases {
+		source := state.OwnSource(release)
 		item := releaseItem{
 			Release: release, State: badgeOf(render.ReleaseState(release)), When: dayAndMinute(release.CreatedAt),
-			IsNewest: i == 0, Code: spec.SourceText(release.Source), CodeLabel: spec.SourceLabel(release.Source),
+			IsNewest: i == 0, Code: spec.SourceText(source), CodeLabel: spec.SourceLabel(source),
 		}
 		if i == 0 {
 			c.newest, item.IsExplained = release.Spec, stackFailure(st).Tone != "" && release.Reason == st.Reason

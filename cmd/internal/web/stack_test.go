@@ -308,3 +308,17 @@ func TestOnlyReleasesThatHaveWorkedAreOffered(t *testing.T) {
 		p.has(p.open("/stack/shop")(), "Roll back to release 2")
 	}
 }
+
+func TestReleaseDoesNotShowAnEarlierMessage(t *testing.T) {
+	for _, cause := range []string{"scale web 1 -> 2", "restart web", "rollback to 1"} {
+		p := newStackPage(t)
+		p.client.releases = []*api.Release{stackRelease(2, "shop:1"), stackRelease(1, "shop:1")}
+		for _, r := range p.client.releases {
+			r.Source = &api.Source{Commit: "1111111111", Message: "Hotfix"}
+		}
+		p.client.releases[0].Cause = cause
+		second, first, _ := strings.Cut(p.open("/stack/shop")(), "<h3>Release 1</h3>")
+		p.has(second, "Source: 1111111<", "!Hotfix")
+		p.has(first, `Source: 1111111 "Hotfix"`)
+	}
+}

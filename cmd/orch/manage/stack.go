@@ -14,6 +14,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/spec"
+	"orch/engine/state"
 )
 
 func stackCommand() *cobra.Command {
@@ -77,7 +78,7 @@ table, and adds the hash of the playbook's files.`,
 		for _, r := range all {
 			t.Add(strconv.FormatUint(r.Number, 10), render.ReleaseState(r), r.Cause, r.By, cli.Ago(r.CreatedAt),
 				r.ParamsJson, rollout.Readable(r.Reason), cli.ShortID(r.BundleHash), render.CommitCell(r.Source),
-				spec.SourceText(r.Source))
+				spec.SourceText(state.OwnSource(r)))
 		}
 		return t
 	})
